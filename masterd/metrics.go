@@ -6,8 +6,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/monitor"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // MethodKeyLogins fetches the logins to root's account that the master has not examined yet. The master

@@ -7,10 +7,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 )
 
 // URL paths on the unix sockets of the daemons. Each comment gives the daemon that serves the path, the

@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 )
 
 // VersionReply answers MethodVersion.

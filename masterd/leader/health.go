@@ -7,9 +7,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"

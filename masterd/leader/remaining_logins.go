@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

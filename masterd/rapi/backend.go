@@ -8,10 +8,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/rapi/wire"

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi"

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
 )

@@ -3,7 +3,7 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/verdict"
 	"rolekey/masterd/rapi/wire"

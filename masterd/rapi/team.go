@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"

@@ -7,8 +7,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
 )

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // ReplacedSecret records that a systemd unit may still be using an old value of a secret, and that a

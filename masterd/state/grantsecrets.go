@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // maxKnownTo limits GrantValue.KnownTo.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // NodeIsolation is the command that moves Node.Isolation to its next phase after the node has sent the

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // TestJobStoresNoticeAsListed: older clients take an unknown severity for pending access, and older replicas

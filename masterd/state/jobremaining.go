@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.

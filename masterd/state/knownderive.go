@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/pki"
 )
 

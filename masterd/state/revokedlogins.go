@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // LevelRevokedRecipients is the feature level from which the command that revokes an SSH key as a login

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // followKeyLimits rebuilds r.Narrowed, the list of newly restricted SSH keys, for a new map. A key is

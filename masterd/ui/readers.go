@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // ForReaders returns a copy of s for callers without the permission "admin". It leaves out every text

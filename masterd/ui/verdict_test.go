@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state/statetest"
 )

@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 )
 

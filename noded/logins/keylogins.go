@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/noded/internal/keylogins"
 	"rolekey/noded/internal/systemd"

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/kit"

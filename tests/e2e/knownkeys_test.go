@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/agreement"

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/remaining"
 	typed "rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/agreement"
 	"rolekey/tests/machines"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 )
 

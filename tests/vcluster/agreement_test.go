@@ -3,8 +3,8 @@ package vcluster
 import (
 	"testing"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/agreement"
 )

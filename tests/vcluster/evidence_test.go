@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"

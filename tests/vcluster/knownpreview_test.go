@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 )

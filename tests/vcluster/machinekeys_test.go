@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 )

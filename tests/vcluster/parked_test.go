@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/backup"

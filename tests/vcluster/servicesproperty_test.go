@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/unitctl"

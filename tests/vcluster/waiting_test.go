@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state/statetest"
 	"rolekey/tools/internal/cli/keys"
 )

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"

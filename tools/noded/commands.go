@@ -17,9 +17,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/pending"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/pki"
 	"rolekey/rpc"

@@ -37,6 +37,6 @@ func buildReasons(src source) *page {
 certificate or secret that may still work somewhere. Each entry that "gnt-cluster remaining" lists has
 one of these reasons. You can dismiss an entry with "gnt-cluster remaining dismiss", which takes it off the list but does not
 end the access. For the procedure, see docs/remaining-access.rst#close-remaining-access.`)
-	p.addDefinitions(src.listConstants("internal/remaining", "Reason"))
+	p.addDefinitions(src.listConstants("internal/report/remaining", "Reason"))
 	return p
 }

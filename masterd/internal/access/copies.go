@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/rpc"
 )
 

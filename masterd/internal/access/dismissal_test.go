@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/rpc"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 )
 
 // A dismissal takes an entry off the list, but does not end the access. So the summary of a revocation

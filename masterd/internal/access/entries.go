@@ -9,8 +9,8 @@ import (
 
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 )
 

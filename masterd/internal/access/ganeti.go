@@ -2,8 +2,8 @@ package access
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/pubkeys"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

@@ -3,7 +3,7 @@ package access
 import (
 	"slices"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/rpc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

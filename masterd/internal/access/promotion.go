@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

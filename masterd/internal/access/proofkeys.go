@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 )
 
 // keysOfConnection is the number of revoked keys that noded tests in a single connection to its sshd.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -3,8 +3,8 @@ package access
 import (
 	"slices"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"

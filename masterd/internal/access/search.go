@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/rpc"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

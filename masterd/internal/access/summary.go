@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

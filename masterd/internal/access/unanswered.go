@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/remaining"
 	"rolekey/rpc"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

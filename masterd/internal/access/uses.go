@@ -11,9 +11,9 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/lists"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

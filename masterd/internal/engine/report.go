@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

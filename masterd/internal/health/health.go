@@ -12,9 +12,9 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state/statetest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/state"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

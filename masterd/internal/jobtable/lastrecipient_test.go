@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"

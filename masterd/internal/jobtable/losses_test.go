@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"

@@ -11,9 +11,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/state"
 )

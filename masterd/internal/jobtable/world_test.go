@@ -16,8 +16,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

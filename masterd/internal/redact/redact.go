@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

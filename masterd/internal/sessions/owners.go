@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"

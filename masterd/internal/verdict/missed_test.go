@@ -7,8 +7,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/rapi/wire"

@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 )
 
 // Remaining lists the remaining access: revoked credentials that may still work, and sessions and

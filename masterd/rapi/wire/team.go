@@ -2,8 +2,8 @@ package wire
 
 import (
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 )
 
 // Team is the complete list of administrators, as it appears in a team file.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 )
 
 // Error is the body of an error response. Message is HTML-escaped, as in Ganeti.

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/systemd"
 	"rolekey/rpc"

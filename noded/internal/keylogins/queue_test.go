@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	_ "rolekey/internal/testing/seeded"
 	"rolekey/noded/internal/systemd"
 	"rolekey/rpc"

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/ui"

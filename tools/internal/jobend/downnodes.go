@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
 )

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 )

@@ -30,8 +30,8 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/tools/internal/output"
 )
 

@@ -3,8 +3,8 @@ package jobend
 import (
 	"slices"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/tools/internal/output"
 )
 

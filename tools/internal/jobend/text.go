@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 )

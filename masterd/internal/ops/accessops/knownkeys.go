@@ -2,7 +2,7 @@ package accessops
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/rotateops"

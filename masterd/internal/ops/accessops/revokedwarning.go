@@ -6,8 +6,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"

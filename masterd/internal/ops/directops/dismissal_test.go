@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 )
 

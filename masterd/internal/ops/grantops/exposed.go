@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"

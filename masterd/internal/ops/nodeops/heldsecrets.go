@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/caupdate"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"

@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"

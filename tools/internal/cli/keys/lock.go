@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster/settings"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"

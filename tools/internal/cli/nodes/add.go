@@ -16,8 +16,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/complete"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/jobend"

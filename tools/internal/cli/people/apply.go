@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/remaining"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"

@@ -12,8 +12,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/input/pubkeys"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"

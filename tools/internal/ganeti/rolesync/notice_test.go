@@ -3,8 +3,8 @@ package rolesync
 import (
 	"testing"
 
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/tools/internal/ganeti"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 )
 
 // endedJob is a job with its result.

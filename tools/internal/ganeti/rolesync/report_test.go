@@ -14,8 +14,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
-	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/internal/ganeti"
