@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/wake"
 )
 

@@ -1,8 +1,8 @@
 package noded
 
 import (
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 )
 
 // describeError returns a finding of severity Error about this machine, to be shown to the local

@@ -15,7 +15,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/pki"
 	"rolekey/rpc"
 )

@@ -3,8 +3,8 @@ package rpc
 import (
 	"encoding/json"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 )
 
 // EnforcesMap reports whether the node fully enforces its current map. Enforcement can be partial. For

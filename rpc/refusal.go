@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 )
 
 // RequestIDHeader is the HTTP header with the ID under which both client and server log a call.

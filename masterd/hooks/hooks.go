@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/verdict"
 )

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/internal/health"
 )
 

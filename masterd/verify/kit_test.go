@@ -14,10 +14,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"

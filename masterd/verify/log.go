@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
 )
 

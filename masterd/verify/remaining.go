@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

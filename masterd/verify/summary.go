@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"syscall"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 )
 
 // guarded describes a file or directory of this node whose mode and owner are checked, to protect it

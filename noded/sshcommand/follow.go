@@ -8,8 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 )

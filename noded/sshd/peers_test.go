@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )

@@ -10,10 +10,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )

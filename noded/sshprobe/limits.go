@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )

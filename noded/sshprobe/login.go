@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/textform"
 	"rolekey/rpc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/unitctl"
 	"rolekey/rpc"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
 	"rolekey/internal/unitctl"
 	"rolekey/rpc"

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"

@@ -205,7 +205,7 @@ var pure = map[string]string{
 	"cluster":                   "the domain's words are values",
 	"candmap/clocks":            "every surface blames the same clock",
 	"internal/report/finding":   "every display shows the same findings",
-	"internal/finding/textform": "it converts between findings and text",
+	"internal/report/textform":  "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
 	"internal/lastverify":       "the state stores its types",
 	"cluster/settings":          "every replica must check the same",

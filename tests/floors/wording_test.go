@@ -13,7 +13,7 @@ import (
 )
 
 // textformDir is the package that writes and parses the messages whose wording is protocol.
-const textformDir = "internal/finding/textform/"
+const textformDir = "internal/report/textform/"
 
 // readsOtherText lists the files that match words which are not Rolekey's messages, and whose they are.
 var readsOtherText = map[string]string{

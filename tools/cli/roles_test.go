@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/termtest"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/inspect"
 )

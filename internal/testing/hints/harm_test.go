@@ -78,8 +78,8 @@ var mentions = []string{
 	"masterd/internal/ops/direct.go",
 
 	// These return a bare command, for JSON or for callers that add the condition.
-	"internal/finding/textform/offline.go FormatGanetiOfflineCommand",
-	"internal/finding/textform/offline.go FormatOfflineCommand",
+	"internal/report/textform/offline.go FormatGanetiOfflineCommand",
+	"internal/report/textform/offline.go FormatOfflineCommand",
 	"masterd/internal/health/remedies.go FormatOfflineCommand",
 	"masterd/internal/rotation/services.go judgeService",
 	"masterd/state/adminscope.go FormatRemedy",

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/lists"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 )
 

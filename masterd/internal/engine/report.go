@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"rolekey/candmap"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"

@@ -5,8 +5,8 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
 )
 

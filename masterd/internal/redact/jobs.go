@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

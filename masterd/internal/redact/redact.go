@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

@@ -3,8 +3,8 @@ package machinecheck
 import (
 	"strings"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/tools/internal/output"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 )

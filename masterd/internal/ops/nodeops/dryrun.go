@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/roles"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/tools/internal/cli/core"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"

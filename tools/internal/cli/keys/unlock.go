@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/report/textform"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tools/internal/apiclient"

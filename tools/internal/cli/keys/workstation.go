@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/seal"
 	"rolekey/tools/internal/cli/core"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/tools/internal/ganeti"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"

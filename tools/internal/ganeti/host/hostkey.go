@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/loopback"
+	"rolekey/internal/report/textform"
 	"rolekey/sshkeys"
 )
 

@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
 	"rolekey/tools/internal/daemonsocket"

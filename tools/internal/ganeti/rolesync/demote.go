@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 )
 
 // retryDemotions makes a new plan and retries the refused demotions, which the given issues describe.

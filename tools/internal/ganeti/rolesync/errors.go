@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/textform"
 	"rolekey/tools/internal/apiclient"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/tools/internal/ganeti"
 )
 

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/internal/ganeti"

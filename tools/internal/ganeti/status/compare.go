@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"

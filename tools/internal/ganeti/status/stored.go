@@ -2,8 +2,8 @@ package status
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
 )
 
