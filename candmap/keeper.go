@@ -12,7 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Keeper holds the current map and roster of one node. Every access check reads them, so reading is
@@ -274,7 +274,7 @@ func (k *Keeper) setLease(l Lease) {
 		l = l.withConfirmation(now)
 	}
 	k.lease.Store(&l)
-	wake.Poke(k.wake)
+	task.Poke(k.wake)
 }
 
 // newNoMapError returns the error that explains why this node holds no map.

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 const (
@@ -76,7 +76,7 @@ func (k *Keeper) watchLease(ctx context.Context) {
 		if left == 0 {
 			left = maxLeaseCheckInterval
 		}
-		timer.Reset(min(left, wake.Align(maxLeaseCheckInterval)))
+		timer.Reset(min(left, task.Align(maxLeaseCheckInterval)))
 	}
 }
 
@@ -107,7 +107,7 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 		if err := k.saveLast(&saved, k.computeThirdOfLease()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
 		}
-		timer.Reset(min(wake.Align(maxRetryInterval), k.computeThirdOfLease()))
+		timer.Reset(min(task.Align(maxRetryInterval), k.computeThirdOfLease()))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // done records which view was last applied, and which map and roster were last saved. The Keeper finds
@@ -97,7 +97,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 		k.savePostponed()
 		return
 	}
-	wake.Poke(k.later)
+	task.Poke(k.later)
 }
 
 // savePostponed does the writes that Keeper.settle may postpone. It saves the roster, and also the

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -33,7 +33,7 @@ type stateSource interface {
 // activity tracks the requests that may need several processors.
 type activity struct {
 	running atomic.Int32 // number of requests in progress
-	changed wake.Bell    // rings when a request begins or ends
+	changed task.Bell    // rings when a request begins or ends
 }
 
 // begin records the start of a request. The caller must call end when the request is finished.
@@ -67,7 +67,7 @@ func (a *activity) trackCalls(h rpc.Handler) rpc.Handler {
 func (a *activity) limitAtRest(ctx context.Context, raft stateSource, limit func() (restore func())) error {
 	for {
 		requested, committed := a.changed.Wait(), raft.Watch()
-		if err := wake.Pause(ctx, restDelay, nil); err != nil {
+		if err := task.Pause(ctx, restDelay, nil); err != nil {
 			return err
 		}
 

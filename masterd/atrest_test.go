@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -20,7 +20,7 @@ type restingCandidate struct {
 	activity
 	t         *testing.T
 	state     *state.State
-	committed wake.Bell
+	committed task.Bell
 	limits    atomic.Int32 // number of limits in force
 }
 

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/standing"
 )
 
@@ -37,7 +37,7 @@ func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 // It also lets a stopped candidate try to start again. The candidate may have stopped only because one
 // of these voters claimed that this node's disk was restored from an old copy.
 func (d *Daemon) EvictionsChanged() {
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 	m := d.current()
 	if m == nil {
 		return
@@ -61,5 +61,5 @@ func (d *Daemon) ViewTaken(self *standing.Membership) {
 		d.vault.Settle(self.SigningKey())
 		d.recovery.Settle(self.Keeper.View().Map)
 	}
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 }

@@ -15,7 +15,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
@@ -238,7 +237,7 @@ func (f *failover) ask(ctx context.Context, leader raft.ServerID) (bool, error) 
 
 	err := request()
 	for cluster.CodeOf(err) == cluster.CodeBusy && n.Disk() == "" {
-		if wake.Pause(ctx, handoverRetry, nil) != nil {
+		if task.Pause(ctx, handoverRetry, nil) != nil {
 			return false, cluster.Errorf(cluster.CodeNoQuorum, "the master does not hand over yet: %v", err).
 				WithHint("try again later, or run on the master, %s: gnt-cluster master-failover --to %s", f.reply.Previous, f.reply.Master)
 		}

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/leader"
@@ -138,7 +137,7 @@ const (
 // If there is no such voter, this node stays raft's leader, because an election would not help. handOn
 // sleeps for handOnPause before it returns.
 func (m *candidate) handOn(ctx context.Context, cause error) {
-	_ = wake.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)), nil)
+	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)), nil)
 	m.office.handedOn = time.Now()
 
 	s := m.readClocks(ctx, m.self.UUID)
@@ -170,7 +169,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 		m.log.Info("nobody takes leadership over", zap.Error(err))
 	}
 
-	_ = wake.Pause(ctx, handOnPause, nil)
+	_ = task.Pause(ctx, handOnPause, nil)
 }
 
 // maxRefusals limits a leader's retries after an unexplained refusal: the voters refuse to sign because

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/probe"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -61,7 +61,7 @@ func (d *Daemon) createKeys(_ context.Context, r *rpc.LocalKeysRequest) (any, er
 	if err != nil {
 		return nil, cmp.Or(d.refuseLostFolder(), err)
 	}
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 	return keys, nil
 }
 
@@ -132,7 +132,7 @@ func (d *Daemon) endCandidate(ctx context.Context) error {
 		return cluster.Errorf(cluster.CodeBusy, "the map that masterd holds still names this node as a candidate; its keys are in use").
 			WithHint("it goes by the newest map in a moment")
 	}
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 	return d.use(ctx)
 }
 

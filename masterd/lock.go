@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/rpc"
@@ -35,7 +34,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 		credential := m.d.tpm.State().Status
 		done := m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
-			_ = wake.Pause(ctx, lockDelay, nil) // if ctx is done, m.lock returns the error
+			_ = task.Pause(ctx, lockDelay, nil) // if ctx is done, m.lock returns the error
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
 				doneTPM = credential
@@ -54,7 +53,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 // awaitChange waits for a signal on the channel, for at most about lockRound. It returns an error if
 // ctx is done.
 func awaitChange(ctx context.Context, changed <-chan struct{}) error {
-	round := time.NewTimer(wake.Align(lockRound))
+	round := time.NewTimer(task.Align(lockRound))
 	defer round.Stop()
 	select {
 	case <-changed:

@@ -17,7 +17,6 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/logsearch"
 	"rolekey/masterd/lock"
@@ -163,7 +162,7 @@ func (d *Daemon) follow(ctx context.Context) error {
 			if d.describeDamage() == "" {
 				// Retry after a delay. Damaged files do not heal by themselves, so for them wait for a
 				// change instead.
-				_ = wake.Pause(ctx, retryStart, nil)
+				_ = task.Pause(ctx, retryStart, nil)
 				continue
 			}
 		}
@@ -229,7 +228,7 @@ func (d *Daemon) runCandidate(ctx context.Context, self *standing.Membership) er
 	}
 	d.setCandidate(m)
 	defer d.setCandidate(nil)
-	wake.Poke(d.changed) // check the role again: a new map may have arrived during the start
+	task.Poke(d.changed) // check the role again: a new map may have arrived during the start
 	return m.run(ctx)
 }
 

@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/probe"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 	"rolekey/pki"
@@ -132,7 +132,7 @@ func (d *Daemon) awaitStart(ctx context.Context) (*candidate, error) {
 
 	for {
 		m, err := d.running()
-		if !errors.Is(err, errStarting) || wake.Pause(ctx, 50*time.Millisecond, nil) != nil {
+		if !errors.Is(err, errStarting) || task.Pause(ctx, 50*time.Millisecond, nil) != nil {
 			return m, err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
@@ -194,7 +193,7 @@ func (m *candidate) submitted(ctx context.Context, actor, request string) (int64
 		_ = m.node.Barrier(ctx) // waits for earlier log entries; an error means that another node leads
 	}
 	for end := m.node.End(); !m.node.Passed(end); {
-		if wake.Pause(ctx, electionPoll, nil) != nil {
+		if task.Pause(ctx, electionPoll, nil) != nil {
 			if report := m.findStall(); report != nil {
 				return 0, report.Refuse("the job may still run later, so see gnt-job list after the repair")
 			}

@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/statecopy"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/recovery"
@@ -163,16 +163,16 @@ func (m *candidate) refuseLostLog() error {
 // suspend stops the running candidate, if any, and keeps it from starting until resume is called.
 func (d *Daemon) suspend(ctx context.Context) (resume func(), err error) {
 	d.suspended.Store(true)
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 	if err := d.use(ctx); err != nil {
 		d.suspended.Store(false)
-		wake.Poke(d.changed)
+		task.Poke(d.changed)
 		return nil, err
 	}
 	return func() {
 		d.suspended.Store(false)
 		d.unuse()
-		wake.Poke(d.changed)
+		task.Poke(d.changed)
 	}, nil
 }
 
@@ -197,7 +197,7 @@ func (d *Daemon) stateReader(ctx context.Context) (read recovery.StateReader, en
 		default:
 		}
 
-		if err := wake.Pause(ctx, candidatePoll, nil); err != nil {
+		if err := task.Pause(ctx, candidatePoll, nil); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/stall"
 	"rolekey/rpc"
@@ -79,7 +78,7 @@ func (m *candidate) findStall() *stall.Report {
 func (m *candidate) watchStall(ctx context.Context) error {
 	var last obstacle
 	var since, asked time.Time
-	for wake.Pause(ctx, wake.Align(time.Second), nil) == nil {
+	for task.Pause(ctx, task.Align(time.Second), nil) == nil {
 		switch now := m.readObstacle(); {
 		case now != last:
 			last = now
@@ -217,7 +216,7 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 	defer cancel(nil)
 
 	watcher.Go(func() {
-		for pause := stallLimit; wake.Pause(ctx, pause, nil) == nil; pause = time.Second {
+		for pause := stallLimit; task.Pause(ctx, pause, nil) == nil; pause = time.Second {
 			if report := m.findStall(); report != nil {
 				cancel(report.Refuse(outcome))
 				return

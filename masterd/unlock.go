@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/standing"
 	"rolekey/rpc"
@@ -86,7 +85,7 @@ func (d *Daemon) unlock(ctx context.Context, r *rpc.UnlockRequest) (any, error) 
 	}
 	// Wake the follow loop even if the node was not marked as locked, because the loop may be just
 	// about to mark it so.
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 	return reply, nil
 }
 
@@ -98,7 +97,7 @@ func (d *Daemon) noteUnsealed(fits bool) {
 		d.log.Info("unlocked by the TPM")
 		d.setProblem(nil)
 	}
-	wake.Poke(d.changed)
+	task.Poke(d.changed)
 }
 
 // checkEnrollable returns nil if this node has a lock key that could be sealed with the TPM, which

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/seal"
 )
@@ -27,7 +27,7 @@ func (d *Daemon) stopRaft(err error) {
 	}
 	if d.outdated.CompareAndSwap(nil, &err) {
 		d.log.Error("not serving as a candidate", zap.Error(err))
-		wake.Poke(d.changed)
+		task.Poke(d.changed)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/redact"
 	"rolekey/rpc"
@@ -41,7 +40,7 @@ func (m *candidate) watchVacancy(ctx context.Context) error {
 		if m.hasMaster() {
 			m.masterSeen.Store(new(time.Now()))
 		}
-		if err := wake.Pause(ctx, wake.Align(time.Second), nil); err != nil {
+		if err := task.Pause(ctx, task.Align(time.Second), nil); err != nil {
 			return err
 		}
 	}

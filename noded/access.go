@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/internal/late"
 	"rolekey/noded/internal/proctable"
@@ -58,7 +57,7 @@ type enforced struct {
 func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
 	// and put back before the next beacon, would not count as a change.
-	defer wake.Poke(m.keyHealth.wanted)
+	defer task.Poke(m.keyHealth.wanted)
 	return m.reportAccess(ctx, accessquery.ParseAccessQuery(q.HTTP.URL.Query()), nil), nil
 }
 
@@ -70,7 +69,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 	}
 	req.Sort()
 
-	defer wake.Poke(m.keyHealth.wanted) // as in serveAccess
+	defer task.Poke(m.keyHealth.wanted) // as in serveAccess
 	query := accessquery.AccessQuery{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), accessquery.MaxAccessQueryKeys)], IsProof: req.IsProof}
 	return m.reportAccess(ctx, query, &req.SoughtKeys), nil
 }
@@ -94,15 +93,15 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, so
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
 
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, func(ctx context.Context) rpc.RootKeysReply { return m.listRootKeys(ctx, sought) })
-	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // ignore cancellation: the checks outlive ctx
+	_ = task.Pause(ctx, headStart, rootKeys.Done()) // ignore cancellation: the checks outlive ctx
 	logins := c.logins.Begin(ctx, basis, q.Again, m.logins.Report)
-	_ = wake.Pause(ctx, headStart, logins.Done())
+	_ = task.Pause(ctx, headStart, logins.Done())
 
 	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
 		// Wait for the check of root's key files. That check may discover additional sshd instances,
 		// and the search must read the key files of those instances too.
-		_ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done())
+		_ = task.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done())
 		if rootKeys.HasEnded() {
 			root, err := rootKeys.Await(deadline)
 			hasOtherSource = root.OtherKeys || err != nil

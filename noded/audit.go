@@ -16,7 +16,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -235,7 +235,7 @@ func (m *member) auditAllAccess(isFirstMap bool) {
 		m.audit.Write(e)
 	}
 
-	wake.Poke(m.logged.listed)
+	task.Poke(m.logged.listed)
 }
 
 // auditAccessChanges writes an audit event for each person and node whose SSH access to this node has

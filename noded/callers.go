@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -18,7 +18,7 @@ import (
 // is unreachable or is a copy of another node.
 type callers struct {
 	self    cluster.NodeID
-	reached wake.Bell // signalled whenever another candidate's masterd calls
+	reached task.Bell // signalled whenever another candidate's masterd calls
 
 	mu     sync.Mutex
 	last   time.Time // when another candidate's masterd last called
@@ -89,7 +89,7 @@ func (c *callers) findReached(within time.Duration) (local netip.Addr, ok bool) 
 func (c *callers) awaitReached(ctx context.Context, within time.Duration) bool {
 	called := c.reached.Wait()
 	_, ok := c.findReached(within)
-	return ok || wake.Pause(ctx, time.Hour, called) == nil
+	return ok || task.Pause(ctx, time.Hour, called) == nil
 }
 
 // instance identifies one run of noded as a member of the cluster. It distinguishes two machines that

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -120,7 +120,7 @@ func TestHostKeysAreTold(t *testing.T) {
 	key := h.newHostKey()
 	h.lookNow() // none that saw the key before it is under way
 	down.Store(false)
-	wake.Poke(h.member().hosts.Wake)
+	task.Poke(h.member().hosts.Wake)
 	got := w.wantTold("another host key")
 	if len(got.Keys) != 1 || !got.Keys[0].Equal(key) || got.Node != id || got.Incarnation != 1 || got.Port != cluster.DefaultPorts.SSH || got.Cluster != w.id {
 		t.Errorf("%+v", got)
@@ -161,14 +161,14 @@ func TestPendingHostKeysAreSaidOnce(t *testing.T) {
 	w.verdict = func(pki.Hosts) rpc.HostKeysReply { return rpc.HostKeysReply{Verdict: "pending"} }
 	w.levelThree()
 	w.mustPush(h.member().id.Node)
-	wake.Poke(h.member().hosts.Wake)
+	task.Poke(h.member().hosts.Wake)
 	w.wantTold("a candidate that was started asks whether something is pending")
 	old, err := os.ReadFile(h.cfg.SSH.HostKeys[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	key := h.newHostKey()
-	wake.Poke(h.member().hosts.Wake)
+	task.Poke(h.member().hosts.Wake)
 	if got := w.wantTold("another host key"); !got.Keys[0].Equal(key) {
 		t.Error("the master hears of another key")
 	}
@@ -178,7 +178,7 @@ func TestPendingHostKeysAreSaidOnce(t *testing.T) {
 	w.mu.Lock()
 	w.verdict = func(pki.Hosts) rpc.HostKeysReply { return rpc.HostKeysReply{Verdict: "withdrawn"} }
 	w.mu.Unlock()
-	wake.Poke(h.member().hosts.Wake)
+	task.Poke(h.member().hosts.Wake)
 	if got := w.wantTold("the old key again"); got.Keys[0].Equal(key) {
 		t.Error("the master hears of the new key")
 	}

@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -31,7 +30,7 @@ const (
 // in a separate goroutine, so that a hung disk does not block the caller.
 type keyHealth struct {
 	wanted  chan struct{}
-	probed  wake.Bell
+	probed  task.Bell
 	problem atomic.Pointer[string]
 	changes keyChanges
 
@@ -141,8 +140,8 @@ func (m *member) reportReadiness() readiness.Node {
 // cannot write them, or "" if it can.
 func (m *member) findKeyProblem(ctx context.Context) string {
 	probed := m.keyHealth.probed.Wait()
-	wake.Poke(m.keyHealth.wanted)
-	_ = wake.Pause(ctx, slack.Add(keyProbeTimeout), probed) // on timeout, fall back to the previous result
+	task.Poke(m.keyHealth.wanted)
+	_ = task.Pause(ctx, slack.Add(keyProbeTimeout), probed) // on timeout, fall back to the previous result
 	return m.keyHealth.recallProblem()
 }
 

@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/entry"
 	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/sshd"
@@ -54,7 +54,7 @@ func (m *member) listHints() map[cluster.NodeID][]netip.Addr {
 // keeps the clone's map fresh.
 func (m *member) callIfUnreached(ctx context.Context) error {
 	for !m.cfg.simulated {
-		if err := wake.Pause(ctx, cmp.Or(m.readLease(), time.Minute), nil); err != nil {
+		if err := task.Pause(ctx, cmp.Or(m.readLease(), time.Minute), nil); err != nil {
 			return err
 		}
 		_, lately := m.callers.findReached(m.readLease())

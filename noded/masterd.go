@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -114,7 +114,7 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 	if err == nil && known == m.serial.Load() {
 		ctx, cancel := context.WithTimeout(ctx, viewPoll)
 		defer cancel()
-		_ = wake.Pause(ctx, viewPoll, news)
+		_ = task.Pause(ctx, viewPoll, news)
 	}
 
 	v := m.keeper.View()
@@ -155,11 +155,11 @@ func (m *member) followMasterd(ctx context.Context) error {
 		m.takeOffered(ctx)
 		m.masterd.LookLocked(ctx)
 
-		if err := wake.Pause(ctx, wake.Align(masterdPollInterval), news); err != nil {
+		if err := task.Pause(ctx, task.Align(masterdPollInterval), news); err != nil {
 			return err
 		}
 		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
-			if err := wake.Pause(ctx, pacer.ChoosePause(v, masterdBatchDelay), nil); err != nil {
+			if err := task.Pause(ctx, pacer.ChoosePause(v, masterdBatchDelay), nil); err != nil {
 				return err
 			}
 		}

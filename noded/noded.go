@@ -18,7 +18,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/entry"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
@@ -43,7 +42,7 @@ type Daemon struct {
 	member  *running  // nil if the machine is not in a cluster or the member has not started
 	problem error     // the error that keeps member from running, if any
 	phase   string    // "initializing" or "joining" during those operations, otherwise ""
-	changed wake.Bell // signalled when member or problem changes
+	changed task.Bell // signalled when member or problem changes
 
 	starting chan struct{}              // lock held while a member is being started
 	leaving  atomic.Bool                // set during a leave, to keep the member from restarting
@@ -123,7 +122,7 @@ func (d *Daemon) Reload() {
 		m.auditAllAccess(false)
 		m.upkeep.Recheck()
 		m.news.Ring()
-		wake.Poke(m.hosts.Wake)
+		task.Poke(m.hosts.Wake)
 	}
 }
 
@@ -144,7 +143,7 @@ func (d *Daemon) superviseMember(ctx context.Context, ready func()) error {
 			wait = retryStart
 		}
 		d.set(nil, err)
-		if err := wake.Pause(ctx, wait, d.wake); err != nil {
+		if err := task.Pause(ctx, wait, d.wake); err != nil {
 			return err
 		}
 	}
@@ -225,7 +224,7 @@ func (d *Daemon) runningMember() *running {
 // master's first request follows immediately and needs a fresh map.
 func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 	d.first.Store(&n)
-	wake.Poke(d.wake)
+	task.Poke(d.wake)
 
 	for {
 		changed := d.changed.Wait()
@@ -257,7 +256,7 @@ func (d *Daemon) shutDown() (resume func()) {
 	}
 	return func() {
 		d.leaving.Store(false)
-		wake.Poke(d.wake)
+		task.Poke(d.wake)
 	}
 }
 
@@ -329,7 +328,7 @@ func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 		if m := d.runningMember(); m != nil {
 			return m, nil
 		}
-		if wake.Pause(ctx, slack.Add(askWait), changed) != nil {
+		if task.Pause(ctx, slack.Add(askWait), changed) != nil {
 			return nil, cluster.Errorf(cluster.CodeUnavailable, "this node serves no cluster")
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -72,7 +72,7 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
 		v := m.keeper.View()
-		if v.Map == nil || m.trusts(v) || m.hasBeenFresh.Load() || wake.Pause(ctx, slack.Add(askWait), news) != nil {
+		if v.Map == nil || m.trusts(v) || m.hasBeenFresh.Load() || task.Pause(ctx, slack.Add(askWait), news) != nil {
 			return m.keeper.View()
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshfiles"
 )
@@ -18,7 +18,7 @@ type standing struct {
 	keeper *candmap.Keeper
 	store  candmap.Store // the storage that keeper uses
 
-	news         wake.Bell     // signalled when the view, the beacon or the map's freshness changes
+	news         task.Bell     // signalled when the view, the beacon or the map's freshness changes
 	serial       atomic.Uint64 // change counter, incremented by member.changed
 	began        time.Time
 	hasBeenFresh atomic.Bool // the map has been fresh at least once since the member started

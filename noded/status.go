@@ -18,7 +18,6 @@ import (
 	"rolekey/internal/report/pending"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -248,7 +247,7 @@ func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest 
 	case <-changed:
 		return nil
 	case <-news:
-		return wake.Pause(ctx, rest(), changed)
+		return task.Pause(ctx, rest(), changed)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -19,9 +19,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
-	"rolekey/internal/wake"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -165,7 +165,7 @@ func TestKeysFollowCorrectedClock(t *testing.T) {
 	m := ct.Map(1)
 	ct.SetPeople(m, ct.Person("bob", 1))
 	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
-	at, news := paths.Layout{Root: t.TempDir()}, new(wake.Bell)
+	at, news := paths.Layout{Root: t.TempDir()}, new(task.Bell)
 	u := upkeep.NewReconciler(upkeep.ReconcilerConfig{
 		Files: newSSHFiles(t, at, clock), News: news, Now: clock, Unwatched: true, Log: zap.NewNop(),
 		Sessions: logins.New(logins.Config{File: filepath.Join(t.TempDir(), "sweep"), Log: zap.NewNop()}),

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 const (
@@ -27,7 +27,7 @@ func (s *Server) enforceDeadlines(ctx context.Context) {
 	round := min(max(min(s.limits.Idle, s.limits.Body)/4, shortestRound), longestRound)
 	for {
 		pause := max(round, s.inspectAll(time.Now()))
-		if wake.Pause(ctx, wake.Align(pause), s.shortened) != nil {
+		if task.Pause(ctx, task.Align(pause), s.shortened) != nil {
 			return
 		}
 	}

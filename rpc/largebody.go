@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Large request bodies from callers that are not master candidates are read one at a time, because
@@ -109,6 +109,6 @@ func (c *conn) shortenBodyLimit(q *Request, within time.Duration) {
 	defer c.mu.Unlock()
 	if by := time.Now().Add(within); q.body != nil && by.Before(q.body.by) {
 		q.body.by = by
-		wake.Poke(c.srv.shortened)
+		task.Poke(c.srv.shortened)
 	}
 }

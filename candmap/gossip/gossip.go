@@ -13,7 +13,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 )
 
 // Gossip sends and receives announcements for one node.
@@ -71,7 +70,7 @@ func (g *Gossip) Rekey(use cluster.Secret, accept ...cluster.Secret) error {
 	g.mu.Lock()
 	g.keys = keys
 	g.mu.Unlock()
-	wake.Poke(g.rekeyed)
+	task.Poke(g.rekeyed)
 	return nil
 }
 
@@ -121,7 +120,7 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 	defer g.activeInstance.Store(nil)
 	defer inst.close()
 
-	timer := time.NewTimer(wake.Align(tickEvery))
+	timer := time.NewTimer(task.Align(tickEvery))
 	defer timer.Stop()
 	inst.tick()
 	for {
@@ -140,7 +139,7 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 				return errReopen
 			}
 			inst.tick()
-			timer.Reset(wake.Align(tickEvery))
+			timer.Reset(task.Align(tickEvery))
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // instance is one run of memberlist, from opening the sockets to closing them. Only the goroutine that
@@ -64,7 +64,7 @@ func open(g *Gossip, keys [][]byte) (*instance, error) {
 
 	t.start()
 	// Align the process's periodic wake-ups with the tickers that memberlist has just started.
-	wake.ShiftTicks()
+	task.ShiftTicks()
 	return inst, nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sync"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // mailbox queues received messages without ever blocking memberlist. It is small and returns the newest
@@ -46,7 +46,7 @@ func (m *mailbox) put(msg []byte) putResult {
 	}
 	m.msgs = append(m.msgs, bytes.Clone(msg))
 
-	wake.Poke(m.ready)
+	task.Poke(m.ready)
 	return result
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // This file sends announcements to other members, in packets of their own. memberlist's queue for
@@ -38,7 +38,7 @@ func (o *announcer) offer(a announcement) bool {
 
 	o.newest = a
 	o.sent = 0
-	wake.Poke(o.offered)
+	task.Poke(o.offered)
 	return true
 }
 

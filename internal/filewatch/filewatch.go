@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/zap"
@@ -60,7 +60,7 @@ func (w *Watcher) Set(files []string) {
 		return
 	}
 	w.files = slices.Clone(files)
-	wake.Poke(w.set)
+	task.Poke(w.set)
 }
 
 // News returns a channel that is signalled after a watched file changes. Several changes may be merged
@@ -85,7 +85,7 @@ func (w *Watcher) reportChange(path string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.quiet, func(f string, _ bool) bool { return f == path || strings.HasPrefix(f, path+"/") })
-	wake.Poke(w.news)
+	task.Poke(w.news)
 }
 
 // Run watches until ctx ends.

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"rolekey/internal/wake"
 )
 
 func TestForEachKeepsLimit(t *testing.T) {
@@ -57,7 +55,7 @@ func TestStreamYieldsAsResultsArrive(t *testing.T) {
 		start, ended := time.Now(), make(chan error, 3)
 		var got []time.Duration
 		for r := range Stream(t.Context(), []time.Duration{time.Hour, 2, 1}, func(ctx context.Context, d time.Duration) (time.Duration, error) {
-			ended <- wake.Pause(ctx, d, nil)
+			ended <- Pause(ctx, d, nil)
 			return d, nil
 		}) {
 			if got = append(got, r.Value); len(got) == 2 {

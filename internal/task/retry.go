@@ -4,8 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
-
-	"rolekey/internal/wake"
 )
 
 // Backoff describes exponential backoff: the delay starts at First and doubles up to Max. It holds no
@@ -33,7 +31,7 @@ func Retry(ctx context.Context, b Backoff, try func() (done bool, err error)) er
 		if done, err := try(); done || err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, pause, nil); err != nil {
+		if err := Pause(ctx, pause, nil); err != nil {
 			return err
 		}
 	}

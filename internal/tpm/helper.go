@@ -21,7 +21,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Limit is the timeout for a Helper to serve one request.
@@ -198,7 +198,7 @@ func lockDir(ctx context.Context, dir *os.File) error {
 		if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 			return err
 		}
-		if err := wake.Pause(ctx, 20*time.Millisecond, nil); err != nil {
+		if err := task.Pause(ctx, 20*time.Millisecond, nil); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // idlePause is the longest pause between two messages of an idle leader to a follower.
@@ -251,7 +251,7 @@ func TestIdleFollowerSleepsUntilLeaderIsSilent(t *testing.T) {
 
 		for i := range 200 {
 			boxes[0].lan.cutOff(boxes[1].id, i >= 150)
-			wake.Poke(n.handled)
+			task.Poke(n.handled)
 			time.Sleep(limit / 10) // why-sleep: virtual time
 		}
 		if silence := <-checked; silence != limit {

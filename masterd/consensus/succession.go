@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 )
 
 // This file implements early elections, which start before raft's own timeout. Raft replaces a leader
@@ -174,7 +173,7 @@ func (n *Node) awaitLeaderCheck(ctx context.Context, leader raft.ServerID, wait 
 // at once, that server could not reach the limit any sooner.
 func chooseWatchPause(leads bool, limit, silent time.Duration) time.Duration {
 	if leads {
-		return wake.Align(limit)
+		return task.Align(limit)
 	}
 	return max(limit/4, limit-silent)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // watchDisk periodically writes the commit index to disk. If that write hangs on a leader, watchDisk
@@ -124,9 +124,9 @@ func (n *Node) hasUnsavedCommits() bool { return n.findCommitIndex() != n.savedC
 // noteCommits wakes watchDisk if there is a new commit index to save, and lets watchLeader extend its
 // sleep. It is called after raft has handled a message.
 func (n *Node) noteCommits() {
-	wake.Poke(n.handled)
+	task.Poke(n.handled)
 	if n.hasUnsavedCommits() {
-		wake.Poke(n.commits)
+		task.Poke(n.commits)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/signer"
 	"rolekey/rpc"
 )
@@ -28,7 +28,7 @@ func (l *Leader) sendBeacons(ctx context.Context) error {
 			every = min(every, time.Second)
 		}
 		l.wakeReconciler() // the replies to the beacon show which nodes have an outdated map
-		if err := wake.Pause(ctx, every-time.Since(began), l.beaconWake); err != nil {
+		if err := task.Pause(ctx, every-time.Since(began), l.beaconWake); err != nil {
 			return err
 		}
 	}
@@ -36,7 +36,7 @@ func (l *Leader) sendBeacons(ctx context.Context) error {
 
 // requestBeacon makes sendBeacons send the next beacon immediately. It is called when the lease was
 // shortened or when nodes have missed a map.
-func (l *Leader) requestBeacon() { wake.Poke(l.beaconWake) }
+func (l *Leader) requestBeacon() { task.Poke(l.beaconWake) }
 
 // Beacon delivers a beacon to all nodes now.
 func (l *Leader) Beacon(ctx context.Context) error { return l.sendBeacon(ctx, beaconTimeout) }
@@ -149,7 +149,7 @@ func (l *Leader) makeFirstBeacon(ctx context.Context) (candmap.Envelope, error) 
 		if retries == 0 {
 			l.cfg.Raft.Kick()
 		}
-		if err := wake.Pause(ctx, firstBeaconPause, nil); err != nil {
+		if err := task.Pause(ctx, firstBeaconPause, nil); err != nil {
 			return candmap.Envelope{}, err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -107,7 +106,7 @@ func (l *Leader) agreeOnTime(ctx context.Context, voters []cluster.NodeID) error
 		return nil
 	}
 	l.cfg.Raft.Kick()
-	if err := wake.Pause(ctx, publishPause, nil); err != nil {
+	if err := task.Pause(ctx, publishPause, nil); err != nil {
 		return err
 	}
 	return l.confirmClock(ctx, beaconTimeout, l.now(), voters)

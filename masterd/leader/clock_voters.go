@@ -8,7 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
@@ -25,7 +25,7 @@ const refusalPause = time.Second
 func (l *Leader) requestSignature(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	sigs, err := l.cfg.Nodes.Sign(ctx, voter, req)
 	if voterclocks.IsClockRefusal(err) {
-		wake.Poke(l.refused)
+		task.Poke(l.refused)
 	}
 	return sigs, err
 }
@@ -40,7 +40,7 @@ func (l *Leader) watchClocks(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if err := wake.Pause(ctx, refusalPause, nil); err != nil {
+		if err := task.Pause(ctx, refusalPause, nil); err != nil {
 			return err
 		}
 

@@ -7,7 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -40,7 +40,7 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	result, err := l.proposeCommand(ctx, kind, body, meta)
 	l.noteRequest(result.Version, meta.RequestID)
 	if !result.Version.IsZero() {
-		wake.Poke(l.rootKeys.changed)
+		task.Poke(l.rootKeys.changed)
 	}
 
 	// Do not write a failure to the audit log if masterd will retry the command by itself.

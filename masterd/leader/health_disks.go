@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 )
 
@@ -44,7 +43,7 @@ func (l *Leader) watchDisks(ctx context.Context) error {
 		if l.askAboutDisks(ctx) {
 			round = faultyDiskRound
 		}
-		if err := wake.Pause(ctx, wake.Align(round), nil); err != nil {
+		if err := task.Pause(ctx, task.Align(round), nil); err != nil {
 			return err
 		}
 	}
@@ -76,7 +75,7 @@ func (l *Leader) askAboutDisk(ctx context.Context, n *state.Node) (string, error
 		return fault, err
 	}
 
-	if err := wake.Pause(ctx, diskPatience, nil); err != nil {
+	if err := task.Pause(ctx, diskPatience, nil); err != nil {
 		return "", err
 	}
 	return l.cfg.Nodes.FindDiskFault(ctx, n.UUID)

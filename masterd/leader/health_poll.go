@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
@@ -75,14 +75,14 @@ func (l *Leader) watchNodes(ctx context.Context) error {
 			env := l.getPublishedMap().Envelope
 			l.push.startBackground(func() { l.push.redeliverMap(ctx, id, env) })
 		}
-		if err := wake.Pause(ctx, l.watch.choosePause(), nil); err != nil {
+		if err := task.Pause(ctx, l.watch.choosePause(), nil); err != nil {
 			return err
 		}
 	}
 }
 
 // choosePause returns the delay until the next round of watchNodes. Normally it shortens the delay with
-// wake.Align, so that the loops of this process wake up together. While a node needs to be checked
+// task.Align, so that the loops of this process wake up together. While a node needs to be checked
 // again, it returns the full delay. An early round could find that check not yet due, and postpone the
 // check by a whole round.
 func (w *nodeWatch) choosePause() time.Duration {
@@ -93,7 +93,7 @@ func (w *nodeWatch) choosePause() time.Duration {
 			return watchRound
 		}
 	}
-	return wake.Align(watchRound)
+	return task.Align(watchRound)
 }
 
 // selectRechecks updates the observations of all nodes, and returns up to recheckLimit nodes that are

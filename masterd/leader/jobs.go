@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
 )
 
@@ -49,7 +48,7 @@ func (l *Leader) runJobs(ctx context.Context) error {
 // adding more, so the log does not keep growing.
 func (l *Leader) awaitCommits(ctx context.Context) error {
 	for {
-		if err := wake.Pause(ctx, resumePause, nil); err != nil {
+		if err := task.Pause(ctx, resumePause, nil); err != nil {
 			return err
 		}
 		if err := l.cfg.Raft.Barrier(ctx); cluster.CodeOf(err) != cluster.CodeNoQuorum {

@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/jobtable"
@@ -180,7 +179,7 @@ func (l *Leader) isStartStalled(ctx context.Context) bool {
 		return [2]cluster.Version{l.cfg.Raft.State().Head().Version, l.getPublishedMap().At()}
 	}
 	last, since := readProgress(), time.Now()
-	for wake.Pause(ctx, time.Second, l.ready) == nil && !l.Ready() {
+	for task.Pause(ctx, time.Second, l.ready) == nil && !l.Ready() {
 		if now := readProgress(); now != last {
 			last, since = now, time.Now()
 		} else if time.Since(since) > slack.Add(stallLimit)+4*l.cfg.Raft.Timing().Commit {
@@ -301,7 +300,7 @@ func (l *Leader) publishWithin(ctx context.Context, v cluster.Version, limit tim
 	if !l.push.startBackground(func() { defer close(ended); l.announceIfMissed(l.push.deliverToAll(ctx, d, nil)) }) {
 		return errClosing
 	}
-	return wake.Pause(ctx, limit, ended)
+	return task.Pause(ctx, limit, ended)
 }
 
 // Now returns the current time. It ignores a jump of the wall clock until a majority of the voters has

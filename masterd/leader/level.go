@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -58,7 +57,7 @@ func (l *Leader) followLevel(ctx context.Context) error {
 			told = holder
 		}
 
-		if err := wake.Pause(ctx, wake.Align(pause), nil); err != nil {
+		if err := task.Pause(ctx, task.Align(pause), nil); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -31,7 +31,7 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 
 	release = func() {
 		<-l.moving
-		wake.Poke(l.signed) // wake moveVoters, which skips its work while the lock is held
+		task.Poke(l.signed) // wake moveVoters, which skips its work while the lock is held
 	}
 
 	if err := p.CheckRaftVoters(l.viewVoters().RaftVoters); err != nil {

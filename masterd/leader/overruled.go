@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
@@ -121,7 +121,7 @@ func (l *Leader) collectOverruled(ctx context.Context) error {
 	h := overruledCollector{l, map[cluster.NodeID]int{}}
 	for h.hasUnheard() {
 		l.runEach(ctx, h.queryReturned)
-		if err := wake.Pause(ctx, reconcilePause, nil); err != nil {
+		if err := task.Pause(ctx, reconcilePause, nil); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -110,7 +110,7 @@ func (l *Leader) queryUnrecorded(ctx context.Context) {
 
 // queryAllUnrecorded repeats queryUnrecorded until all nodes have answered or ctx is done.
 func (l *Leader) queryAllUnrecorded(ctx context.Context) {
-	for len(l.unrecorded.listUnheard(l.cfg.Raft.State())) > 0 && wake.Pause(ctx, reconcilePause, nil) == nil {
+	for len(l.unrecorded.listUnheard(l.cfg.Raft.State())) > 0 && task.Pause(ctx, reconcilePause, nil) == nil {
 		l.runEach(ctx, l.queryUnrecorded)
 	}
 }

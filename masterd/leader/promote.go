@@ -10,7 +10,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -40,7 +39,7 @@ func (l *Leader) promoteFormerCandidates(ctx context.Context) error {
 	p := &promoter{Leader: l, queued: map[cluster.NodeID]time.Time{}}
 	for len(l.cfg.Raft.State().Again()) > 0 {
 		l.runEach(ctx, p.promoteNext)
-		if err := wake.Pause(ctx, reconcilePause, nil); err != nil {
+		if err := task.Pause(ctx, reconcilePause, nil); err != nil {
 			return err
 		}
 	}

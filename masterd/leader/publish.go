@@ -12,7 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
@@ -172,7 +172,7 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 		}
 	}
 
-	wake.Poke(l.signed)
+	task.Poke(l.signed)
 	return l.buildDelivery(before), nil
 }
 
@@ -263,7 +263,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		if voterclocks.IsClockRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
 		}
-		if err := wake.Pause(ctx, publishPause, nil); err != nil {
+		if err := task.Pause(ctx, publishPause, nil); err != nil {
 			return fmt.Errorf("publish map %s: %w", e.Version, err)
 		}
 	}

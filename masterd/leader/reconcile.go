@@ -9,7 +9,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -27,14 +26,14 @@ func (l *Leader) runReconciler(ctx context.Context) error {
 		if !l.isParked() {
 			l.runEach(ctx, l.commitTick, l.dropKeptAuthorities, l.ensureIsolation, l.archiveJobs)
 		}
-		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
+		if err := task.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}
 	}
 }
 
 // chooseReconcilePause returns the delay until the reconciler's next round. Normally it shortens the
-// delay with wake.Align, so that the loops of this process wake up together. While calls to a node are
+// delay with task.Align, so that the loops of this process wake up together. While calls to a node are
 // failing, it returns the full delay. An early round could find the node's retry not yet due, and
 // postpone the retry by a whole round.
 func (l *Leader) chooseReconcilePause() time.Duration {
@@ -43,7 +42,7 @@ func (l *Leader) chooseReconcilePause() time.Duration {
 			return reconcilePause
 		}
 	}
-	return wake.Align(reconcilePause)
+	return task.Align(reconcilePause)
 }
 
 // ensureCredentials maintains the nodes' keys and certificates. If this master's own certificate has
@@ -166,4 +165,4 @@ type reconcilerState struct {
 }
 
 // wakeReconciler starts the next round of the reconciler at once.
-func (l *Leader) wakeReconciler() { wake.Poke(l.wake) }
+func (l *Leader) wakeReconciler() { task.Poke(l.wake) }

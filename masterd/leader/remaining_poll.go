@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -99,9 +98,9 @@ func (l *Leader) followAccess(ctx context.Context) error {
 		// shared tick instead.
 		pause := accessRound
 		if settled != nil {
-			pause = wake.Align(pause)
+			pause = task.Align(pause)
 		}
-		if err := wake.Pause(ctx, pause, nil); err != nil {
+		if err := task.Pause(ctx, pause, nil); err != nil {
 			return err
 		}
 

@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/report/pending"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
@@ -170,7 +169,7 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 			l.runEach(ctx, l.storeConfirmations)
 		}
 
-		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {
+		if err := task.Pause(ctx, task.Align(accessRound), l.rootKeys.changed); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 )
@@ -69,7 +69,7 @@ func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error 
 func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
 	for began := time.Now(); ; {
 		l.cfg.Raft.Kick()
-		if err := wake.Pause(ctx, publishPause, nil); err != nil {
+		if err := task.Pause(ctx, publishPause, nil); err != nil {
 			return candmap.Envelope{}, err
 		}
 		env, err := l.makeBeacon(ctx, beaconTimeout)

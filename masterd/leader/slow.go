@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/rpc"
@@ -105,7 +105,7 @@ func (l *Leader) awaitSlowNode(ctx context.Context, node cluster.NodeID, since t
 	for l.isWorthWaiting(node) && l.push.probeHealth(ctx, node) {
 		// deliverWithin records its result in the node's Contact, where isWorthWaiting reads it.
 		_, _ = l.push.deliverWithin(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{l.getPublishedMap().Envelope}}, slowLimit)
-		if l.isWorthWaiting(node) && wake.Pause(ctx, slowRetry, nil) != nil {
+		if l.isWorthWaiting(node) && task.Pause(ctx, slowRetry, nil) != nil {
 			return
 		}
 	}

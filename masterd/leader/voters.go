@@ -14,7 +14,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -171,7 +170,7 @@ func (l *Leader) moveVoters(ctx context.Context) error {
 		if moved && err == nil {
 			continue
 		}
-		if err := wake.Pause(ctx, wake.Align(reconcilePause), l.signed); err != nil {
+		if err := task.Pause(ctx, task.Align(reconcilePause), l.signed); err != nil {
 			return err
 		}
 	}

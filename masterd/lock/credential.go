@@ -13,7 +13,6 @@ import (
 
 	"rolekey/internal/task"
 	"rolekey/internal/tpm"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -208,7 +207,7 @@ func (e *Enrollment) awaitCheck(ctx context.Context) error {
 	earlier := e.begun
 	e.mu.Unlock()
 
-	wake.Poke(e.due)
+	task.Poke(e.due)
 	for {
 		checked := e.checked.Wait()
 		e.mu.Lock()

@@ -12,8 +12,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/task"
 	"rolekey/internal/tpm"
-	"rolekey/internal/wake"
 	"rolekey/seal"
 )
 
@@ -34,7 +34,7 @@ type Enrollment struct {
 
 	turn    sync.Mutex // serializes calls to the TPM helper; must be acquired before mu
 	due     chan struct{}
-	checked wake.Bell
+	checked task.Bell
 
 	mu        sync.Mutex
 	goal      goal
@@ -124,7 +124,7 @@ func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 		e.last = credentialState{}
 	}
 	e.goal = g
-	wake.Poke(e.due)
+	task.Poke(e.due)
 }
 
 // listUnsealed returns the lock keys that the TPM credential held at the last check. pending is true if
@@ -203,7 +203,7 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 		e.urgent = false
 		e.mu.Unlock()
 		e.turn.Unlock()
-		wake.Poke(e.due)
+		task.Poke(e.due)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -51,7 +51,7 @@ func (p *Peers) judgeTerms(ctx context.Context) error {
 			p.raft.Load().VouchTerm(p.majorityTerm(p.askAll(ctx)))
 		}
 
-		if err := wake.Pause(ctx, termPause, nil); err != nil {
+		if err := task.Pause(ctx, termPause, nil); err != nil {
 			return err
 		}
 	}

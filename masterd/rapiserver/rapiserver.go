@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/standing"
 	"rolekey/masterd/state"
@@ -91,7 +90,7 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 		}
 
 		s.Log.Warn("RAPI is not served over the network; trying again", zap.Uint16("port", s.Self.Ports.RAPI), zap.Error(err))
-		if err := wake.Pause(ctx, listenRetry, nil); err != nil {
+		if err := task.Pause(ctx, listenRetry, nil); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -124,7 +123,7 @@ func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts
 			c.reportFactsErrors(failed)
 			return found
 		}
-		if wake.Pause(ctx, factsPause, nil) != nil {
+		if task.Pause(ctx, factsPause, nil) != nil {
 			return found
 		}
 	}

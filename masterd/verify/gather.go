@@ -14,7 +14,6 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -35,7 +34,7 @@ func (c *check) gatherStates(ctx context.Context) {
 			break
 		}
 
-		if wake.Pause(ctx, settlePause, nil) != nil {
+		if task.Pause(ctx, settlePause, nil) != nil {
 			return
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
@@ -290,7 +290,7 @@ func (c *check) checkConfig(ctx context.Context) {
 // awaitPublished waits briefly for the newest committed map to be published.
 func (c *check) awaitPublished(ctx context.Context) {
 	for try := 0; c.s.Head().Hash != c.held.Hash && try < settleTries; try++ {
-		if wake.Pause(ctx, settlePause, nil) != nil {
+		if task.Pause(ctx, settlePause, nil) != nil {
 			return
 		}
 		c.refreshState()

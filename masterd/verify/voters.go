@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -114,7 +114,7 @@ func (c *check) awaitVoters(ctx context.Context) roles.View {
 			return v
 		}
 
-		if wake.Pause(ctx, votingPause, nil) != nil {
+		if task.Pause(ctx, votingPause, nil) != nil {
 			return v
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -88,7 +88,7 @@ var errNotYet = errors.New("the cluster has no master at present")
 func (a *admission) run(ctx context.Context) (*welcome, error) {
 	w, err := a.round(ctx)
 	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionTimeout; {
-		if err := wake.Pause(ctx, admissionPause, nil); err != nil {
+		if err := task.Pause(ctx, admissionPause, nil); err != nil {
 			return nil, err
 		}
 		w, err = a.round(ctx)

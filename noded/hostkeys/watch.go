@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshd"
 	"rolekey/pki"
@@ -129,7 +128,7 @@ func (w *Watch) choosePause() time.Duration {
 	if w.cfg.Now().Before(w.hold) {
 		return checkInterval
 	}
-	return wake.Align(checkInterval)
+	return task.Align(checkInterval)
 }
 
 // checkOnce compares sshd's host keys and port with the roster once, and reports a difference to the master.

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -29,7 +29,7 @@ type Config struct {
 	Paths    paths.Layout
 	Identity Identity
 	View     func() *candmap.View // returns the current map and roster
-	News     *wake.Bell           // signalled when the view or a certificate changes
+	News     *task.Bell           // signalled when the view or a certificate changes
 	Now      func() time.Time
 	Log      *zap.Logger
 	Audit    *audit.Log

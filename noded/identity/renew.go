@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -49,7 +48,7 @@ func (c *Certificates) Renew(ctx context.Context) error {
 			wait = renewFirst
 		}
 
-		if err := wake.Pause(ctx, next, news); err != nil {
+		if err := task.Pause(ctx, next, news); err != nil {
 			return err
 		}
 	}
@@ -69,7 +68,7 @@ func (c *Certificates) renewDue(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	next := wake.Align(renewPollInterval)
+	next := task.Align(renewPollInterval)
 	for _, kind := range []string{rpc.CertServer, rpc.CertIdentity} {
 		id, err := c.pair(kind).Identify()
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -100,7 +100,7 @@ func newNode(t *testing.T, m *master) *Certificates {
 	view := &candmap.View{Roster: ct.Roster(1)}
 	c, err := Open(Config{
 		Paths: at, Identity: Identity{Cluster: ct.Cluster, Node: n.UUID, Incarnation: n.Incarnation, Name: n.Name, Addresses: n.Addresses, Ports: n.Ports},
-		View: func() *candmap.View { return view }, News: &wake.Bell{}, Now: func() time.Time { return m.now },
+		View: func() *candmap.View { return view }, News: &task.Bell{}, Now: func() time.Time { return m.now },
 		Log: zap.NewNop(), Audit: audit.New(audit.Config{Path: at.NodedAudit(), Daemon: "noded"}), Ask: m.ask,
 	})
 	if err != nil {

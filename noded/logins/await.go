@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // pollInterval is the polling interval while waiting for logins that are in progress.
@@ -38,7 +38,7 @@ func await(ctx context.Context, wait time.Duration, look Look) (bool, error) {
 
 	waiting, err := look()
 	for err == nil && len(waiting) > 0 {
-		if wake.Pause(limit, pollInterval, nil) != nil {
+		if task.Pause(limit, pollInterval, nil) != nil {
 			return false, context.Cause(ctx)
 		}
 

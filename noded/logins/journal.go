@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -147,7 +146,7 @@ func (s *Sessions) followJournal(ctx context.Context) error {
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("cannot follow the journal; SSH logins are not audited meanwhile", zap.Error(err))
 		}
-		if err := wake.Pause(ctx, pause, nil); err != nil {
+		if err := task.Pause(ctx, pause, nil); err != nil {
 			return err
 		}
 	}
@@ -190,7 +189,7 @@ func (s *Sessions) findAuditStart() time.Duration {
 // loadBacklog loads the journal entries of the SSH connections that are already open. It looks them up
 // by PID, since they may be months old.
 func (s *Sessions) loadBacklog(ctx context.Context) {
-	defer wake.Poke(s.loggedIn)
+	defer task.Poke(s.loggedIn)
 	defer s.Wake()
 	defer s.backlogRead()
 
@@ -228,7 +227,7 @@ func (s *Sessions) loadEntries(ctx context.Context, pids []int) error {
 // identified.
 func (s *Sessions) awaitBacklog(ctx context.Context) {
 	if s.cfg.Journal != nil {
-		_ = wake.Pause(ctx, backlogWait, s.backlog) // continue even if the wait was interrupted
+		_ = task.Pause(ctx, backlogWait, s.backlog) // continue even if the wait was interrupted
 		s.backlogRead()
 	}
 }
@@ -253,7 +252,7 @@ func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
 		return
 	}
 
-	wake.Poke(s.loggedIn)
+	task.Poke(s.loggedIn)
 	if s.record.hasDoubts() {
 		s.Wake()
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -69,12 +69,12 @@ func (s *Sessions) recordLogins(ctx context.Context) error {
 		}
 
 		for _, pause := range recordPauses {
-			if wake.Pause(ctx, pause, nil) != nil || s.recordOpenLogins(ctx) {
+			if task.Pause(ctx, pause, nil) != nil || s.recordOpenLogins(ctx) {
 				break
 			}
 		}
 
-		_ = wake.Pause(ctx, time.Second, nil) // the select above handles cancellation
+		_ = task.Pause(ctx, time.Second, nil) // the select above handles cancellation
 	}
 }
 

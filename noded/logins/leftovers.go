@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -127,7 +127,7 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 	defer cancel()
 	for {
 		list, err := s.listSessions(ctx, uid)
-		if !slices.ContainsFunc(list, selected) || wake.Pause(limit, listPause, nil) != nil {
+		if !slices.ContainsFunc(list, selected) || task.Pause(limit, listPause, nil) != nil {
 			return list, err
 		}
 	}

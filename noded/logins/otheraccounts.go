@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
@@ -96,7 +96,7 @@ func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 		l.logged = s.logged.findEntry(l)
 		isNew := processes.SinceBoot()-l.findEarliestFileTime() < slack.Add(personGrace.age)
 		mayCome := l.logged == nil && l.journaled && isNew && s.isOpenHere(l)
-		if !mayCome || wake.Pause(ctx, pollInterval, nil) != nil {
+		if !mayCome || task.Pause(ctx, pollInterval, nil) != nil {
 			return
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/processes"
 )
 
@@ -54,7 +53,7 @@ func (s *Sessions) requestLookup(ctx context.Context, logins []*login) bool {
 
 	select {
 	case s.lookups <- q:
-		_ = wake.Pause(ctx, slack.Add(backlogWait), q.done) // continue even if the lookup has not finished
+		_ = task.Pause(ctx, slack.Add(backlogWait), q.done) // continue even if the lookup has not finished
 		return true
 	default:
 		return false

@@ -16,7 +16,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/systemd"
 )
 
@@ -129,7 +129,7 @@ func (r *record) save() {
 	left := slack.Add(saveWait) - time.Since(r.writeBegan)
 	r.mu.Unlock()
 	if written != nil {
-		_ = wake.Pause(context.Background(), left, written)
+		_ = task.Pause(context.Background(), left, written)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
@@ -32,7 +32,7 @@ const logoutWait = 500 * time.Millisecond
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	deadline := time.Now().Add(slack.Add(decisionWait))
 	out := s.makeReport(ctx, deadline)
-	if s.noteUnknown(out) && wake.Pause(ctx, logoutWait, nil) == nil {
+	if s.noteUnknown(out) && task.Pause(ctx, logoutWait, nil) == nil {
 		// The report has a new connection or session with an unknown key. Somebody may just have been
 		// logging in or out, so check again after the delay.
 		out = s.makeReport(ctx, deadline)
@@ -130,7 +130,7 @@ func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
 	defer cancel()
 	for {
 		v, err := s.endAndSurvey(ctx)
-		if err != nil || v.dying == 0 || wake.Pause(limit, sweepRetry, nil) != nil {
+		if err != nil || v.dying == 0 || task.Pause(limit, sweepRetry, nil) != nil {
 			return v, err
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/internal/keylogins"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
@@ -178,7 +177,7 @@ func newSessions(cfg Config) *Sessions {
 }
 
 // Wake prompts Run to search for revoked logins at once if a revocation is pending.
-func (s *Sessions) Wake() { wake.Poke(s.wake) }
+func (s *Sessions) Wake() { task.Poke(s.wake) }
 
 // Settle repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
 // Settle before acknowledging a new map. Settle saves the pending revocation to disk only on failure.
@@ -203,7 +202,7 @@ func (s *Sessions) sweepUntilClean(ctx context.Context) error {
 		if found == 0 || err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, sweepRetry, nil); err != nil {
+		if err := task.Pause(ctx, sweepRetry, nil); err != nil {
 			return fmt.Errorf("%d revoked SSH sessions still run", found)
 		}
 	}
@@ -227,7 +226,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 func (s *Sessions) repeatSweeps(ctx context.Context) error {
 	_, _ = s.listProcesses(proctable.ForSweep) // warm the process cache, so that the first sweep is fast
 	for {
-		if err := wake.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
+		if err := task.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
 			return err
 		}
 	}

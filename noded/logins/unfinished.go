@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
 )
@@ -70,7 +70,7 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 	defer cancel()
 	for {
 		v, err := s.surveyOpen(ctx)
-		if err != nil || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
+		if err != nil || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || task.Pause(limit, personPause, nil) != nil {
 			return v, err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // handoverPoll is the interval between checks whether the address can move. It is short, because a
@@ -25,7 +25,7 @@ func (h *Holder) awaitHandover(ctx context.Context) Want {
 	for {
 		w := h.cfg.Look()
 		mustWait := h.isServingLostAddress(w) || h.isPredecessorServing(w)
-		if !mustWait || wake.Pause(ctx, handoverPoll, nil) != nil {
+		if !mustWait || task.Pause(ctx, handoverPoll, nil) != nil {
 			return h.cfg.Look()
 		}
 	}

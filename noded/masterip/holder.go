@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Config configures a Holder.
@@ -81,7 +81,7 @@ func New(cfg Config) (*Holder, error) {
 
 // Poke makes Run check the cluster address at once. It never blocks.
 func (h *Holder) Poke() {
-	wake.Poke(h.wake)
+	task.Poke(h.wake)
 }
 
 // Status returns the state of the cluster address as of the last check.
@@ -118,7 +118,7 @@ func (h *Holder) Run(ctx context.Context) error {
 
 // nextCheckDelay returns how long Run waits for its next check, unless Poke wakes it earlier.
 func (h *Holder) nextCheckDelay(w Want) time.Duration {
-	wait := wake.Align(checkInterval)
+	wait := task.Align(checkInterval)
 	if w.Left > 0 {
 		// Wake up when the lease expires, because there is no notification of that.
 		wait = min(wait, w.Left)

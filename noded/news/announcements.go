@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -46,7 +45,7 @@ func (r *announcements) noteVersion(at cluster.Version) {
 	if at.Newer(r.top) {
 		r.top = at
 	}
-	wake.Poke(r.news)
+	task.Poke(r.news)
 }
 
 // popNewest returns and clears the newest announced map version.
@@ -72,7 +71,7 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 
 		// Wait for a random time first: other nodes have received the same announcement, and the master
 		// may be about to deliver the map anyway.
-		if err := wake.Pause(ctx, rand.N(f.computeFetchPause(0)), nil); err != nil {
+		if err := task.Pause(ctx, rand.N(f.computeFetchPause(0)), nil); err != nil {
 			return err
 		}
 
@@ -134,7 +133,7 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 		if changed || left <= 0 {
 			return changed, nil
 		}
-		if err := wake.Pause(ctx, left, news); err != nil {
+		if err := task.Pause(ctx, left, news); err != nil {
 			return false, err
 		}
 	}

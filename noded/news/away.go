@@ -9,7 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // pollPause is the minimum delay before other nodes are polled again after an inconclusive poll.
@@ -150,7 +150,7 @@ func (f *Feed) onGossipBeacon() {
 		f.announcements.noteVersion(at)
 	}
 	if f.cfg.Keeper.Doubt() == candmap.DoubtAll {
-		wake.Poke(f.away.news)
+		task.Poke(f.away.news)
 	}
 	f.cfg.Changed()
 }

@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -64,7 +63,7 @@ func (f *Feed) keepChain(ctx context.Context) error {
 // pauseChain waits for the duration pause before the next attempt to fill the chain of maps. A
 // candidate waits at most maxPullDelay, because other nodes get the chain from it.
 func (f *Feed) pauseChain(ctx context.Context, pause time.Duration) error {
-	if err := wake.Pause(ctx, min(pause, maxPullDelay), nil); err != nil {
+	if err := task.Pause(ctx, min(pause, maxPullDelay), nil); err != nil {
 		return err
 	}
 	return f.awaitChange(ctx, time.After(pause-maxPullDelay), f.isCandidate)

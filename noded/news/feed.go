@@ -10,7 +10,6 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -40,7 +39,7 @@ type Config struct {
 	KeyFile string        // path of the file with the gossip keys
 	Gossip  gossip.Config // addresses, port and network; New fills in the rest
 
-	Changes *wake.Bell // notifies waiters when the map, the roster or their freshness changes
+	Changes *task.Bell // notifies waiters when the map, the roster or their freshness changes
 	// Changed is called by the Feed when the map, the roster or their freshness has changed. It must
 	// call Changes.Ring.
 	Changed func()

@@ -15,7 +15,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -141,7 +140,7 @@ func (f *Feed) followKeys(ctx context.Context) error {
 			return context.Cause(ctx)
 		case err != nil || again:
 			f.log.Debug("the gossip keys do not match the roster yet", zap.Error(err))
-			if err := wake.Pause(ctx, task.Jitter(wait), news); err != nil {
+			if err := task.Pause(ctx, task.Jitter(wait), news); err != nil {
 				return err
 			}
 			wait = rekeyBackoff.Next(wait)
@@ -175,7 +174,7 @@ func (f *Feed) updateGossipKeys(ctx context.Context) (again bool, err error) {
 		return false, f.ring.selectKeys(nil, nil)
 	}
 
-	if err := wake.Pause(ctx, rand.N(f.computeRekeySpread()), nil); err != nil {
+	if err := task.Pause(ctx, rand.N(f.computeRekeySpread()), nil); err != nil {
 		return false, err
 	}
 	if err := f.askKeys(ctx); err != nil {
@@ -218,7 +217,7 @@ func (f *Feed) Revoked(old, next *candmap.View) {
 	f.noteSkip(old.Map, next.Map)
 	recovered := old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch
 	if recovered || lostNode(old.Roster, next.Roster) {
-		wake.Poke(f.nodeGone)
+		task.Poke(f.nodeGone)
 	}
 }
 
@@ -236,7 +235,7 @@ func lostNode(old, next *candmap.Roster) bool {
 func (f *Feed) rekeyAfterRemoval(ctx context.Context) error {
 	before := f.ring.listDigests()[0]
 	for wait, tries := rekeyFirst, 0; tries < rekeyTries; wait, tries = rekeyBackoff.Next(wait), tries+1 {
-		if err := wake.Pause(ctx, task.Jitter(wait), nil); err != nil {
+		if err := task.Pause(ctx, task.Jitter(wait), nil); err != nil {
 			return err
 		}
 
@@ -248,7 +247,7 @@ func (f *Feed) rekeyAfterRemoval(ctx context.Context) error {
 			continue
 		}
 
-		if err := wake.Pause(ctx, rekeyOverlap, nil); err != nil {
+		if err := task.Pause(ctx, rekeyOverlap, nil); err != nil {
 			return err
 		}
 		if err := f.ring.dropOld(); err != nil {

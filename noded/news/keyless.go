@@ -12,7 +12,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 )
 
 const (
@@ -32,7 +31,7 @@ const (
 func (f *Feed) noteUnknownKey(from netip.Addr) {
 	isSender := func(n candmap.RosterNode) bool { return slices.Contains(n.Addresses, from) }
 	if r := f.cfg.Keeper.View().Roster; r != nil && slices.ContainsFunc(r.Nodes(), isSender) {
-		wake.Poke(f.otherKey)
+		task.Poke(f.otherKey)
 	}
 }
 
@@ -45,7 +44,7 @@ func (f *Feed) pullWithoutGossip(ctx context.Context) error {
 			last = f.pullFromNext(ctx, last)
 			f.log.Debug("pulled for lack of a gossip key", zap.Stringer("from", last))
 
-			if err := wake.Pause(ctx, task.Jitter(max(keylessPause, f.computeFetchPause(0))), nil); err != nil {
+			if err := task.Pause(ctx, task.Jitter(max(keylessPause, f.computeFetchPause(0))), nil); err != nil {
 				return err
 			}
 		}
@@ -59,7 +58,7 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 	for {
 		news := f.cfg.Changes.Wait()
 		if f.lacksGossipKey() {
-			if wake.Pause(ctx, keyWait+f.computeRekeySpread(), nil) != nil || f.lacksGossipKey() {
+			if task.Pause(ctx, keyWait+f.computeRekeySpread(), nil) != nil || f.lacksGossipKey() {
 				return ctx.Err() == nil
 			}
 			select {

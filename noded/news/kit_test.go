@@ -12,7 +12,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -53,7 +53,7 @@ func newFleet(t *testing.T) *fleet {
 // add creates node n with the first map.
 func (f *fleet) add(n int) *Feed {
 	f.t.Helper()
-	store, changes := &ct.Store{}, &wake.Bell{}
+	store, changes := &ct.Store{}, &task.Bell{}
 	keeper, err := candmap.NewKeeper(candmap.KeeperConfig{Store: store, Clocks: f.readClocks, Polls: true, OnChange: func(*candmap.View) { changes.Ring() }})
 	if err != nil {
 		f.t.Fatal(err)

@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -31,7 +30,7 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 		if last := f.cfg.Keeper.Lease().Last(); !last.Equal(askedFor) && f.seemsLate() {
 			askedFor = last
 			f.askVotersForTime(ctx)
-			if err := wake.Pause(ctx, pollPause, nil); err != nil {
+			if err := task.Pause(ctx, pollPause, nil); err != nil {
 				return err
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -44,14 +43,14 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 
 		if !f.lacksData() {
 			wait = pullFirst
-			if err := wake.Pause(ctx, f.chooseIdleTime(ctx), news); err != nil {
+			if err := task.Pause(ctx, f.chooseIdleTime(ctx), news); err != nil {
 				return err
 			}
 			continue
 		}
 
 		if answered := f.pullRound(ctx); f.lacksData() {
-			if err := wake.Pause(ctx, task.Jitter(wait), f.away.news); err != nil {
+			if err := task.Pause(ctx, task.Jitter(wait), f.away.news); err != nil {
 				return err
 			}
 			wait = task.Backoff{First: pullFirst, Max: f.pullLimit(answered)}.Next(wait)

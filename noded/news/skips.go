@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -44,7 +44,7 @@ func (f *Feed) checkSkips(ctx context.Context) error {
 			return context.Cause(ctx)
 		case left := <-f.skipped:
 			for try := range skipTries {
-				if wake.Pause(ctx, time.Second<<try, nil) != nil || f.checkSuccessor(ctx, left) {
+				if task.Pause(ctx, time.Second<<try, nil) != nil || f.checkSuccessor(ctx, left) {
 					break
 				}
 			}

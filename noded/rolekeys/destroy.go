@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/rootkey"
 	"rolekey/rpc"
 )
@@ -107,7 +106,7 @@ func (k *Keys) Run(ctx context.Context) error {
 			retry = task.Backoff{First: sweepRetry, Max: sweepInterval}.Next(retry)
 		}
 
-		if err := wake.Pause(ctx, pause, k.wakeRun); err != nil {
+		if err := task.Pause(ctx, pause, k.wakeRun); err != nil {
 			return err
 		}
 	}

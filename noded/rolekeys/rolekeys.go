@@ -18,7 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/noded/rootkey"
 	"rolekey/rpc"
@@ -81,7 +81,7 @@ func (k *Keys) unlockKeys() { <-k.keyLock }
 func (k *Keys) Lose() { k.lost.Store(true) }
 
 // Look makes Run check at once whether keys must be destroyed.
-func (k *Keys) Look() { wake.Poke(k.wakeRun) }
+func (k *Keys) Look() { task.Poke(k.wakeRun) }
 
 // Listed returns the SSH keys of this node that the map lists.
 func (k *Keys) Listed() []cluster.SSHKey { return k.listedIn(k.cfg.View()) }

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -50,7 +50,7 @@ type Config struct {
 	Want   func() Want // returns what the map in force specifies for this node's grants
 	// News signals that the result of the function Want may have changed. The signal may come later
 	// than the call of Follower.Look for the same change.
-	News  *wake.Bell
+	News  *task.Bell
 	Now   func() time.Time
 	Log   *zap.Logger
 	Audit *audit.Log
@@ -64,7 +64,7 @@ type Config struct {
 // services) up to date with the map.
 type Follower struct {
 	cfg  Config
-	look wake.Bell // rung by Look when the result of cfg.Want may have changed
+	look task.Bell // rung by Look when the result of cfg.Want may have changed
 
 	// disk is a lock that keeps the removal of all grants from racing with writes. The method Lose
 	// holds the write lock. Code that writes a single grant holds the read lock, and checks under that

@@ -21,7 +21,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/pki/services"
 	"rolekey/rpc"
@@ -386,7 +386,7 @@ func newNode(t *testing.T, w *world) *node {
 func (n *node) start() {
 	n.stop()
 	n.run(Config{
-		Self: self, Files: n.d, Units: n.d, Master: n.w, Note: n.note, Want: n.w.wanted, News: new(wake.Bell), Now: time.Now,
+		Self: self, Files: n.d, Units: n.d, Master: n.w, Note: n.note, Want: n.w.wanted, News: new(task.Bell), Now: time.Now,
 		Log: zap.NewNop(), Audit: audit.New(audit.Config{Path: n.note + ".audit", Daemon: "noded"}),
 	})
 }

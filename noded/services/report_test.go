@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // countingDisk counts how often the files of a grant are read, and how often the grants are listed.
@@ -35,7 +35,7 @@ func TestReportReadsEachCertificateOnce(t *testing.T) {
 		n := newNode(t, w)
 		d := &countingDisk{disk: n.d}
 		n.run(Config{
-			Self: self, Files: d, Units: n.d, Master: w, Note: n.note, Want: w.wanted, News: new(wake.Bell), Now: time.Now,
+			Self: self, Files: d, Units: n.d, Master: w, Note: n.note, Want: w.wanted, News: new(task.Bell), Now: time.Now,
 			Log: zap.NewNop(), Audit: audit.New(audit.Config{Path: n.note + ".audit", Daemon: "noded"}),
 		})
 		defer n.stop()

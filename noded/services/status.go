@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
 // status records how far the grants' files are up to date with the map.
 type status struct {
-	changed wake.Bell
+	changed task.Bell
 
 	mu         sync.Mutex
 	known      *known                     // grants being applied, perhaps incompletely; nil if none or unknown

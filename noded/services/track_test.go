@@ -18,8 +18,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/unitctltest"
-	"rolekey/internal/wake"
 	"rolekey/noded/units"
 	"rolekey/rpc"
 )
@@ -57,7 +57,7 @@ func (h *host) startDaemon() {
 		h.t.Fatal(err)
 	}
 	h.run(Config{
-		Self: self, Files: h.d, Units: r, Tracker: r, Master: h.w, Note: h.note, Want: h.w.wanted, News: new(wake.Bell), Now: time.Now,
+		Self: self, Files: h.d, Units: r, Tracker: r, Master: h.w, Note: h.note, Want: h.w.wanted, News: new(task.Bell), Now: time.Now,
 		Log: zap.NewNop(), Audit: audit.New(audit.Config{Path: h.note + ".audit", Daemon: "noded"}),
 	})
 	ctx, cancel := context.WithCancel(h.t.Context())

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Timing of Files.Follow. It delays writes to batch bursts of changes, which is acceptable because
@@ -90,9 +90,9 @@ func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	return texts
 }
 
-// Follow updates the ssconf files after each signal from the given wake.Bell, until ctx is done. Once a
+// Follow updates the ssconf files after each signal from the given task.Bell, until ctx is done. Once a
 // minute it also repairs files that others have changed.
-func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger) error {
+func (f *Files) Follow(ctx context.Context, changes *task.Bell, log *zap.Logger) error {
 	var due time.Time // the time of the next check of all files
 	var pacer candmap.Pacer
 	for {
@@ -105,10 +105,10 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 			due = time.Now().Add(checkInterval)
 		}
 
-		if err := wake.Pause(ctx, time.Until(due), news); err != nil {
+		if err := task.Pause(ctx, time.Until(due), news); err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, min(pacer.ChoosePause(f.view(), writeDelay), max(0, time.Until(due))), nil); err != nil {
+		if err := task.Pause(ctx, min(pacer.ChoosePause(f.view(), writeDelay), max(0, time.Until(due))), nil); err != nil {
 			return err
 		}
 	}

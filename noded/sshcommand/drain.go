@@ -8,7 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 )
@@ -45,7 +45,7 @@ func drainLogins(ctx context.Context, f processes.LoginFilter) {
 	defer cancel()
 	// If the logins cannot be listed, there is nothing to wait for.
 	waiting, _ := processes.Proc.UndecidedLogins(f)
-	for len(waiting) > 0 && wake.Pause(ctx, drainPause, nil) == nil {
+	for len(waiting) > 0 && task.Pause(ctx, drainPause, nil) == nil {
 		if now, err := processes.Proc.UndecidedLogins(f); err == nil {
 			maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !now[name] })
 		}

@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/loopback"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
@@ -110,7 +110,7 @@ func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.Ad
 		if conclusive || try == proveTries {
 			return conclusive, err
 		}
-		if wake.Pause(ctx, wait, nil) != nil {
+		if task.Pause(ctx, wait, nil) != nil {
 			return false, err
 		}
 	}

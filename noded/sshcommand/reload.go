@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 )
@@ -63,7 +63,7 @@ func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
 		now := processes.Proc.ListeningSockets(pid)
 		anew := len(now) > 0 && !slices.ContainsFunc(now, func(link string) bool { return slices.Contains(before, link) })
-		if (anew && slices.Contains(sshd.Listeners(pidFile, all), pid)) || wake.Pause(ctx, reloadPause, nil) != nil {
+		if (anew && slices.Contains(sshd.Listeners(pidFile, all), pid)) || task.Pause(ctx, reloadPause, nil) != nil {
 			return
 		}
 	}
@@ -87,7 +87,7 @@ func awaitClosed(pid int) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(processes.Proc.ListeningSockets(pid)) > 0 {
-		if wake.Pause(ctx, reloadPause, nil) != nil {
+		if task.Pause(ctx, reloadPause, nil) != nil {
 			return
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Command) postponeReload() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.postponed = c.terminations[0].Add(terminationWindow)
-	time.AfterFunc(time.Until(c.postponed), func() { wake.Poke(c.wakeup) })
+	time.AfterFunc(time.Until(c.postponed), func() { task.Poke(c.wakeup) })
 	return true
 }
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/sshdtest"
 )
 
@@ -105,7 +105,7 @@ func TestPostponedReloadIsPending(t *testing.T) {
 		if !c.postponeReload() {
 			t.Fatal("the reload is not postponed")
 		}
-		wake.Poke(c.wakeup)                              // as a trial does when it ends
+		task.Poke(c.wakeup)                              // as a trial does when it ends
 		time.Sleep(terminationWindow - time.Millisecond) // why-sleep: virtual time, until just before the reload
 		if len(c.ListPending()) == 0 {
 			t.Error("nothing is pending while the reload waits")

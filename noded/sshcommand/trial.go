@@ -8,7 +8,6 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 )
@@ -41,7 +40,7 @@ func (c *Command) startTrial(ctx context.Context, to target, round int) *trial {
 	c.mu.Unlock()
 
 	go func() { // endTrial waits for this goroutine
-		defer wake.Poke(c.wakeup)
+		defer task.Poke(c.wakeup)
 		defer close(t.done)
 		t.err = task.CatchPanic(func() (err error) {
 			t.conclusive, err = c.test(ctx, to)

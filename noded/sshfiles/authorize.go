@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -92,7 +92,7 @@ func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust
 	for try := 1; ; try++ {
 		err = f.authorize(ctx, v, t)
 		f.keys.waited = errors.Is(err, sshkeys.ErrWriting)
-		if !f.keys.waited || try == tries || wake.Pause(ctx, writerWait, nil) != nil {
+		if !f.keys.waited || try == tries || task.Pause(ctx, writerWait, nil) != nil {
 			return err
 		}
 	}

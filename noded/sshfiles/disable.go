@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshd"
@@ -119,7 +119,7 @@ func commentOutPatiently(ctx context.Context, file sshkeys.File, choose func([]b
 func writePatiently(ctx context.Context, write func() error) error {
 	for try := 1; ; try++ {
 		err := write()
-		if !errors.Is(err, sshkeys.ErrWriting) || try >= countWriterTries() || wake.Pause(ctx, writerWait, nil) != nil {
+		if !errors.Is(err, sshkeys.ErrWriting) || try >= countWriterTries() || task.Pause(ctx, writerWait, nil) != nil {
 			return err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/wake"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -31,19 +31,19 @@ type slowSSHD struct {
 func (d slowSSHD) serveLogin(ctx context.Context, raw net.Conn, host, user ssh.Signer) {
 	defer raw.Close()
 	config := &ssh.ServerConfig{PublicKeyCallback: func(_ ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-		if wake.Pause(ctx, d.eachKey, nil) != nil || !sshkeys.KeyOf(key).Equal(sshkeys.KeyOf(user.PublicKey())) {
+		if task.Pause(ctx, d.eachKey, nil) != nil || !sshkeys.KeyOf(key).Equal(sshkeys.KeyOf(user.PublicKey())) {
 			return nil, errors.New("unknown key")
 		}
 		return nil, nil
 	}}
 	config.AddHostKey(host)
-	_ = wake.Pause(ctx, d.greeting, nil)
+	_ = task.Pause(ctx, d.greeting, nil)
 	_, channels, _, err := ssh.NewServerConn(raw, config)
 	if err != nil {
 		return
 	}
 	for open := range channels {
-		_ = wake.Pause(ctx, d.session, nil)
+		_ = task.Pause(ctx, d.session, nil)
 		if session, requests, err := open.Accept(); err == nil {
 			if exec := <-requests; exec != nil {
 				_ = exec.Reply(true, nil)

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -104,9 +104,9 @@ func (r *Reloader) followOpens(ctx context.Context) {
 		}
 
 		if isWatching {
-			_ = wake.Pause(ctx, pollPause, nil) // the loop condition handles cancellation
+			_ = task.Pause(ctx, pollPause, nil) // the loop condition handles cancellation
 		} else {
-			_ = wake.Pause(ctx, time.Hour, news)
+			_ = task.Pause(ctx, time.Hour, news)
 		}
 	}
 }

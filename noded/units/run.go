@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 )
 
 const (
@@ -69,7 +68,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 	running.Go(func() { r.followOpens(ctx) })
 	for ctx.Err() == nil {
 		news := r.news.Wait()
-		_ = wake.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop condition handles cancellation
+		_ = task.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop condition handles cancellation
 	}
 	return context.Cause(ctx)
 }

@@ -12,8 +12,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/filewatch"
 	"rolekey/internal/paths"
+	"rolekey/internal/task"
 	"rolekey/internal/unitctl"
-	"rolekey/internal/wake"
 	"rolekey/noded/internal/handshake"
 	"rolekey/rpc"
 )
@@ -97,7 +97,7 @@ func (noManager) RestartUnit(context.Context, string) error { return ErrNoSystem
 // actions.
 type Reloader struct {
 	cfg  Config
-	news wake.Bell // signals each change of the units' state
+	news task.Bell // signals each change of the units' state
 
 	mu     sync.Mutex
 	units  map[string]*unit

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // TestCalm: whoever rewrites a file all the time is answered every five seconds,
@@ -24,19 +24,19 @@ func TestCalm(t *testing.T) {
 		if got := wait(); got != round {
 			t.Errorf("nothing happens: %s", got)
 		}
-		wake.Poke(events)
+		task.Poke(events)
 		if got := wait(); got != quietFor {
 			t.Errorf("one event: %s", got)
 		}
 		for range 10 { // our own changes are events as well, and cost nothing
-			wake.Poke(events)
+			task.Poke(events)
 			if got := wait(); got != quietFor {
 				t.Errorf("nothing to put right: %s", got)
 			}
 		}
 		answers, end := 0, time.Now().Add(10*time.Minute)
 		for time.Now().Before(end) {
-			wake.Poke(events) // as soon as it was answered
+			task.Poke(events) // as soon as it was answered
 			wait()
 			c.answered() // there was something to put right
 			answers++
@@ -60,7 +60,7 @@ func TestCalmPassesNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events, ring, began := make(chan struct{}, 1), make(chan struct{}), time.Now()
 		c := newDebouncer(events)
-		wake.Poke(events)
+		task.Poke(events)
 		time.AfterFunc(quietFor/2, func() { close(ring) })
 		if news, err := c.wait(t.Context(), round, ring); !news || err != nil || time.Since(began) != quietFor/2 {
 			t.Errorf("news %v, %v after %s", news, err, time.Since(began))
@@ -77,7 +77,7 @@ func tickEvents(t *testing.T, tick *time.Ticker) <-chan struct{} {
 		for {
 			select {
 			case <-tick.C:
-				wake.Poke(events)
+				task.Poke(events)
 			case <-t.Context().Done():
 				return
 			}

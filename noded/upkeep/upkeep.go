@@ -26,7 +26,6 @@ import (
 	"rolekey/internal/filewatch"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
@@ -40,7 +39,7 @@ type ReconcilerConfig struct {
 	View      func() *candmap.View
 	Trust     func() sshfiles.Trust
 	Until     func() time.Time // returns when sessions opened with nodes' keys expire; zero means never
-	News      *wake.Bell       // signals that the view or its freshness has changed
+	News      *task.Bell       // signals that the view or its freshness has changed
 	Unwatched bool             // if true, only poll the files, without kernel notifications
 	Now       func() time.Time
 	Log       *zap.Logger
@@ -224,7 +223,7 @@ func (u *Reconciler) maintainFiles(ctx context.Context) error {
 		}
 
 		if checkAll {
-			due = time.Now().Add(wake.Align(chooseRound(v)))
+			due = time.Now().Add(task.Align(chooseRound(v)))
 		}
 		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextExpiry(v))
 

@@ -18,10 +18,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/wake"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
@@ -62,7 +62,7 @@ func newMachines(t *testing.T, c *lab.Cluster) (*machines, error) {
 func (m *machines) Now() time.Duration { return time.Since(m.start) }
 func (m *machines) Nodes() []Node      { return m.nodes }
 
-func (m *machines) Pause(d time.Duration) { _ = wake.Pause(m.ctx, d, nil) }
+func (m *machines) Pause(d time.Duration) { _ = task.Pause(m.ctx, d, nil) }
 
 // sh runs a script on a node.
 func (m *machines) sh(node, script string) error {

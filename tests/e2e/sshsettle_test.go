@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/internal/task"
 	"rolekey/internal/testing/lab"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -62,7 +62,7 @@ func (w *world) keepUndecided(conn net.Conn, from, to lab.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(w.Ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for wake.Pause(ctx, time.Second, nil) == nil {
+		for task.Pause(ctx, time.Second, nil) == nil {
 			if next, err := dialSSHD(ctx, from, to); err == nil {
 				conn.Close()
 				conn = next

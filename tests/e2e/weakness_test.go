@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 	"rolekey/tests/kit"
 )
@@ -235,7 +235,7 @@ func TestW3MissedDemotion(t *testing.T) {
 // ask calls again and again, until enough has ended and a call was answered. It returns how many
 // calls were answered and how many served.
 func (w *world) ask(enough context.Context, l *kit.Loot, to lab.Node) (n [2]int) {
-	for (enough.Err() == nil || n[0] == 0) && wake.Pause(w.Ctx, 2*time.Millisecond, nil) == nil {
+	for (enough.Err() == nil || n[0] == 0) && task.Pause(w.Ctx, 2*time.Millisecond, nil) == nil {
 		a, err := l.Caller(l.Candidate).Call(w.Ctx, w.Noded(to), http.MethodGet, "/v1/state", nil, nil)
 		if err != nil {
 			continue

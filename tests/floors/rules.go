@@ -137,7 +137,7 @@ var layers = map[string][]layer{
 			name: "basics",
 			packages: []string{
 				"internal/input/usertext", "internal/paths", "internal/safetext", "internal/slack", "internal/task",
-				"internal/wake", "internal/lists", "cluster", "internal/bounded",
+				"internal/task", "internal/lists", "cluster", "internal/bounded",
 			},
 			why: "any library may use them without an import cycle",
 		},

@@ -17,8 +17,8 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/task"
 	"rolekey/internal/testing/memnet"
-	"rolekey/internal/wake"
 	"rolekey/noded/news"
 	"rolekey/noded/reach"
 	"rolekey/pki"
@@ -33,7 +33,7 @@ type light struct {
 	server  *rpc.Server
 	client  *rpc.Client
 	feed    *news.Feed
-	changes wake.Bell
+	changes task.Bell
 	deaf    atomic.Bool // deliveries do not reach it
 
 	mu      sync.Mutex

@@ -26,7 +26,7 @@ import (
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd"
 	"rolekey/tools/internal/help"
 )
@@ -137,7 +137,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 			return runtime.SetDefaultGOMAXPROCS
 		}
 	}
-	wake.StartTicks()
+	task.StartTicks()
 
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log

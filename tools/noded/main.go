@@ -34,7 +34,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded"
 	"rolekey/rpc"
 	"rolekey/tools/internal/help"
@@ -205,7 +204,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	if os.Getenv("GOGC") == "" {
 		adaptGCPercent(defaultGCPercent)
 	}
-	wake.StartTicks()
+	task.StartTicks()
 
 	cfg.Log = newLogger(log, cfg.LogLevel)
 	cfg.Program = ownLink()

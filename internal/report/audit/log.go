@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // Limits of the queue of unwritten lines, and of the goroutine that writes them.
@@ -109,7 +109,7 @@ func (q *queue) admit(e *Event) bool {
 		return true
 	}
 	if first {
-		wake.Poke(q.wake) // wake the writer, so that it schedules a report of the omitted lines
+		task.Poke(q.wake) // wake the writer, so that it schedules a report of the omitted lines
 	}
 	return false
 }
@@ -135,7 +135,7 @@ func (q *queue) push(b []byte) {
 	}
 	q.lines = append(q.lines, b)
 	q.bytes += len(b)
-	wake.Poke(q.wake)
+	task.Poke(q.wake)
 }
 
 // Lost returns the number of lost lines since New.
@@ -154,7 +154,7 @@ func (l *Log) Reopen() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reopen = true
-	wake.Poke(l.wake)
+	task.Poke(l.wake)
 }
 
 // Start runs the log in the background, and returns a function that stops the log. Call that function

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // The requests on masterd's Unix socket that check and repair its startup files.
@@ -118,7 +118,7 @@ func findFailures(ctx context.Context, files []StartFile) []failure {
 		if len(failures) == 0 || try == tries {
 			return failures
 		}
-		if err := wake.Pause(ctx, pause, nil); err != nil {
+		if err := task.Pause(ctx, pause, nil); err != nil {
 			return failures
 		}
 		files = again

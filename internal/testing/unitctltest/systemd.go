@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/internal/task"
 	"rolekey/internal/unitctl"
-	"rolekey/internal/wake"
 )
 
 // Unit configures the behavior of a simulated service.
@@ -275,7 +275,7 @@ func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, 
 	if err != nil || !end.After(time.Now()) {
 		return err
 	}
-	return wake.Pause(ctx, time.Until(end), nil)
+	return task.Pause(ctx, time.Until(end), nil)
 }
 
 // ReadBootID implements unitctl.UnitManager.

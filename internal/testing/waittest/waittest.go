@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // The shortest and the longest interval between two checks if Wait.Every is zero.
@@ -104,7 +104,7 @@ func (w Wait) awaitNextCheck(ctx context.Context, waited time.Duration, changed 
 			return false
 		}
 	case w.Every > 0:
-		return wake.Pause(ctx, w.Every, nil) == nil
+		return task.Pause(ctx, w.Every, nil) == nil
 	}
-	return wake.Pause(ctx, min(max(waited/10, minPause), maxPause), nil) == nil
+	return task.Pause(ctx, min(max(waited/10, minPause), maxPause), nil) == nil
 }

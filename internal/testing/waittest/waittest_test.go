@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // recorder is a test that keeps its failure.
@@ -77,7 +77,7 @@ func TestInterruptedCheckKeepsTheReason(t *testing.T) {
 func TestOnlyReportedChangesAreSeen(t *testing.T) {
 	for _, reported := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			var bell wake.Bell
+			var bell task.Bell
 			var done atomic.Bool
 			time.AfterFunc(time.Millisecond, func() {
 				if done.Store(true); reported {

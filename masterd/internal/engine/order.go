@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -144,7 +144,7 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 			return nil
 		default:
 			graced = true
-			err = wake.Pause(ctx, SuspendGrace, nil)
+			err = task.Pause(ctx, SuspendGrace, nil)
 		}
 		if err != nil {
 			return err

@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -55,10 +54,10 @@ func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit C
 		if b.trouble != "" {
 			least = shortPause
 		}
-		if err := wake.Pause(ctx, least, nil); err != nil {
+		if err := task.Pause(ctx, least, nil); err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, pause-least, changed); err != nil {
+		if err := task.Pause(ctx, pause-least, changed); err != nil {
 			return err
 		}
 	}

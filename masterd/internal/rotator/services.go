@@ -11,7 +11,6 @@ import (
 	"rolekey/internal/lists"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -234,7 +233,7 @@ func (o observation) isWatchedClosely() bool { return len(o.services)+len(o.faul
 // return a channel that is closed on the next change of the cluster state.
 func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
-		if err := wake.Pause(ctx, shortestInterval, nil); err != nil {
+		if err := task.Pause(ctx, shortestInterval, nil); err != nil {
 			return err
 		}
 
@@ -253,7 +252,7 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 			d.NoteServices(id, &report)
 		})
 
-		if err := wake.Pause(ctx, pause, changed); err != nil {
+		if err := task.Pause(ctx, pause, changed); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -86,9 +86,9 @@ func (q *Queue) Run(ctx context.Context) error {
 		pause := savePause
 		if isFailing = err != nil; isFailing {
 			pause = retryPause
-			wake.Poke(q.modified)
+			task.Poke(q.modified)
 		}
-		_ = wake.Pause(ctx, pause, nil) // the select above handles cancellation
+		_ = task.Pause(ctx, pause, nil) // the select above handles cancellation
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -44,7 +44,7 @@ func (q *Queue) ListAfter(done remaining.Position) rpc.KeyLoginsReply {
 	for i, l := range slices.Backward(q.data.Logins) {
 		if l.Boot == done.Boot && l.At <= done.At {
 			q.data.Logins = slices.Delete(q.data.Logins, 0, i+1)
-			wake.Poke(q.modified)
+			task.Poke(q.modified)
 			break
 		}
 	}

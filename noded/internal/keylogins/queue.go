@@ -17,7 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/systemd"
 	"rolekey/rpc"
 )
@@ -55,7 +55,7 @@ type Queue struct {
 	started  time.Duration // when noded started
 	origin   time.Time     // the last result of Config.Origin before noded started, or zero
 	modified chan struct{} // wakes Run
-	progress wake.Bell     // rings when isBehind may have changed
+	progress task.Bell     // rings when isBehind may have changed
 
 	mu   sync.Mutex
 	data document
@@ -111,7 +111,7 @@ func (q *Queue) Add(e systemd.Login, isRoot bool) {
 
 	q.data.Logins = limitLogins(append(q.data.Logins, l))
 	q.updateOverlaps()
-	wake.Poke(q.modified)
+	task.Poke(q.modified)
 }
 
 // updateOrigin stores and returns the best known result of Config.Origin. The caller must hold q.mu.
@@ -189,7 +189,7 @@ func (q *Queue) updateOverlaps() {
 			waiting[l.Position] = from
 			continue
 		}
-		wake.Poke(q.modified)
+		task.Poke(q.modified)
 	}
 	q.clients = waiting
 }

@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -118,7 +117,7 @@ func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessqu
 	}
 	if backlog := o.backlog; backlog != nil && !q.IsProof && o.lacksRefusal(o.rounds) {
 		o.mu.Unlock()
-		_ = wake.Pause(ctx, backlogTime, backlog) // on timeout, the pending keys are reported as unanswered
+		_ = task.Pause(ctx, backlogTime, backlog) // on timeout, the pending keys are reported as unanswered
 		o.mu.Lock()
 	}
 

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 )
 
 // maxRunAge is the timeout for one run of a check. It is also the maximum age, measured from the start of
@@ -91,7 +90,7 @@ func (r *CheckRun[B, T]) HasEnded() bool {
 // Await waits for the run and returns its result. If deadline passes first, it returns ErrLate, and the
 // run is kept for a later call of Begin.
 func (r *CheckRun[B, T]) Await(deadline time.Time) (value T, err error) {
-	_ = wake.Pause(context.Background(), time.Until(deadline), r.done)
+	_ = task.Pause(context.Background(), time.Until(deadline), r.done)
 	if r.HasEnded() {
 		return r.value, r.err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -68,7 +67,7 @@ func Retry(ctx context.Context, try func(repeated bool) error) error {
 		if time.Since(start) >= retryable.within {
 			return retryable.error
 		}
-		if wake.Pause(ctx, pause, nil) != nil {
+		if task.Pause(ctx, pause, nil) != nil {
 			return ctx.Err()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 )
 
 // ssh has a single timeout for a silent server, which also limits the wait for a second factor. So
@@ -33,7 +33,7 @@ var errNodeSilent = errors.New("the node has stopped answering")
 // or a write fails.
 func sendHeartbeats(ctx context.Context, out io.Writer) {
 	for {
-		if _, err := out.Write([]byte{heartbeat}); err != nil || wake.Pause(ctx, heartbeatInterval, nil) != nil {
+		if _, err := out.Write([]byte{heartbeat}); err != nil || task.Pause(ctx, heartbeatInterval, nil) != nil {
 			return
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/tools/internal/apiclient"
 )
 
@@ -82,7 +81,7 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 			return conn, err
 		case time.Now().After(end), l.CountsVacancy.Load() && waiting.isOverdue():
 			return nil, waiting.explain()
-		case wake.Pause(l.sessionCtx, pause, nil) != nil:
+		case task.Pause(l.sessionCtx, pause, nil) != nil:
 			return nil, l.sessionCtx.Err()
 		}
 	}

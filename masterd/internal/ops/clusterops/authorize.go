@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 )
@@ -45,7 +45,7 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spread {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	for hasTrials(s) && !hasOthersWaiting(r) && wake.Pause(ctx, trialPollInterval, nil) == nil {
+	for hasTrials(s) && !hasOthersWaiting(r) && task.Pause(ctx, trialPollInterval, nil) == nil {
 		again, err := r.Master.Republish(ctx)
 		if err != nil || ctx.Err() != nil {
 			break

@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
@@ -142,7 +141,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 			}
 		}
 
-		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || wake.Pause(ctx, pause, nil) != nil {
+		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || task.Pause(ctx, pause, nil) != nil {
 			return report, why, false
 		}
 	}

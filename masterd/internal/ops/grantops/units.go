@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
@@ -215,7 +215,7 @@ func (g *servicesWait) recheckReloads(ctx context.Context, nodes []*state.Node) 
 		reloads := slices.ContainsFunc(s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Reload != "" })
 		return missed || !reloads || g.reports[n.UUID] == nil || !slices.ContainsFunc(g.reports[n.UUID].Services, mayRun)
 	})
-	if len(nodes) > 0 && !g.AreOthersWaiting() && wake.Pause(ctx, deathDelay, nil) == nil {
+	if len(nodes) > 0 && !g.AreOthersWaiting() && task.Pause(ctx, deathDelay, nil) == nil {
 		g.awaitNodes(ctx, nodes)
 	}
 }

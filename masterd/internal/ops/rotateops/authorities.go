@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/grantops"
@@ -261,7 +261,7 @@ func driveRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order
 		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseTimeout || (r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed) {
 			return waiting, context.Cause(ctx)
 		}
-		if err := wake.Pause(ctx, pause, nil); err != nil {
+		if err := task.Pause(ctx, pause, nil); err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -132,7 +131,7 @@ func limitJudgment(ctx context.Context, r *engine.Run) (limit context.Context, s
 	var watcher task.Fanout
 	watcher.Go(func() {
 		defer cancel()
-		if wake.Pause(limit, keyTypeGrace, nil) != nil {
+		if task.Pause(limit, keyTypeGrace, nil) != nil {
 			return
 		}
 

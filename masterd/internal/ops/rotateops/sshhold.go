@@ -7,7 +7,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/rpc"
 )
@@ -63,7 +62,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 			}
 		}
 
-		if wake.Pause(limit, OverlapPause, nil) != nil {
+		if task.Pause(limit, OverlapPause, nil) != nil {
 			// This returns nil if OverlapHold has expired or the renewal was canceled, since neither
 			// ends ctx.
 			return context.Cause(ctx)

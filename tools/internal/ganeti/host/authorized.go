@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/internal/wake"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
@@ -185,7 +185,7 @@ func (l *Local) editAuthorized(ctx context.Context, name string, change func([]b
 
 		if errors.Is(editErr, sshkeys.ErrWriting) {
 			err = sshkeys.ErrWriting
-			editErr = wake.Pause(ctx, editPause, nil)
+			editErr = task.Pause(ctx, editPause, nil)
 		}
 		if done || editErr != nil {
 			return editErr

@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
@@ -85,7 +84,7 @@ func (src Source) Check(ctx context.Context) (r Report, err error) {
 			return Report{r.Survey, Compare(r.Survey)}, nil
 		}
 
-		if err := wake.Pause(ctx, src.SettleTime, nil); err != nil {
+		if err := task.Pause(ctx, src.SettleTime, nil); err != nil {
 			return r, err
 		}
 	}

@@ -3,7 +3,8 @@
 // together.
 //
 // Everything in this package is safe for concurrent use.
-package wake
+
+package task
 
 import (
 	"context"
