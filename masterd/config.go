@@ -22,7 +22,6 @@ import (
 	"rolekey/internal/tpm"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/lock"
-	"rolekey/masterd/rapiserver"
 	"rolekey/rpc"
 )
 
@@ -85,7 +84,7 @@ func (c Config) withDefaults() Config {
 		c.Listen = rpc.Listen
 	}
 	if c.ListenAway == nil {
-		c.ListenAway = rapiserver.ListenAway
+		c.ListenAway = ListenAway
 	}
 	if c.ListenLocal == nil {
 		c.ListenLocal = paths.ListenUnix

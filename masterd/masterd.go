@@ -22,7 +22,6 @@ import (
 	"rolekey/masterd/lock"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
-	"rolekey/masterd/standing"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -40,7 +39,7 @@ type Daemon struct {
 	vault    *vault.Vault
 	tpm      *lock.Enrollment
 	recovery *recovery.Recovery
-	noded    *standing.MembershipFollower // this node's identity and map, as reported by noded
+	noded    *MembershipFollower // this node's identity and map, as reported by noded
 
 	mu        sync.Mutex
 	candidate *candidate // nil if this node is not a candidate, or has not started as one
@@ -87,7 +86,7 @@ func New(cfg Config) *Daemon {
 		Dial:      cfg.Dial,
 	})
 
-	d.noded = standing.NewMembershipFollower(standing.MembershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
+	d.noded = NewMembershipFollower(MembershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
 	return d
@@ -221,7 +220,7 @@ func (d *Daemon) superviseCandidate(ctx context.Context) error {
 
 // runCandidate creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
 // disk is full.
-func (d *Daemon) runCandidate(ctx context.Context, self *standing.Membership) error {
+func (d *Daemon) runCandidate(ctx context.Context, self *Membership) error {
 	m, err := newCandidate(ctx, d, self)
 	if err != nil {
 		return err

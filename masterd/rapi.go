@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
-	"rolekey/masterd/rapiserver"
 	"rolekey/masterd/state"
 )
 
@@ -14,7 +13,7 @@ import (
 func (m *candidate) serveRAPI(ctx context.Context) error {
 	cfg := &m.d.cfg
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
-	return rapiserver.RunRAPIServer(ctx, rapiserver.RAPIServerConfig{
+	return RunRAPIServer(ctx, RAPIServerConfig{
 		Handler:       m.d.activity.trackRequests(rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write)),
 		Self:          m.self,
 		Raft:          m.node,

@@ -11,7 +11,6 @@ import (
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/peers"
-	"rolekey/masterd/standing"
 )
 
 // A voter whose disk was reverted to an older state, such as a VM snapshot, could vote twice in one
@@ -69,7 +68,7 @@ func (d *Daemon) adviseStopped(ctx context.Context, withMaster string) string {
 }
 
 // listOtherCandidates returns the other candidates of the newest map, except evicted ones.
-func (d *Daemon) listOtherCandidates(self *standing.Membership) []candmap.Candidate {
+func (d *Daemon) listOtherCandidates(self *Membership) []candmap.Candidate {
 	if self == nil {
 		return nil
 	}

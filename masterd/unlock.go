@@ -14,14 +14,13 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/lock"
-	"rolekey/masterd/standing"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
 
 // recordOpenError records err as the reason why the candidate's keys cannot be opened. It does not log the
 // same reason twice in a row, because mayStart tries again at every beacon.
-func (d *Daemon) recordOpenError(self *standing.Membership, err error) {
+func (d *Daemon) recordOpenError(self *Membership, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
 		err = lock.MakeLockedError(self.Name())

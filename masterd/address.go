@@ -1,4 +1,4 @@
-package rapiserver
+package masterd
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package rapiserver
+package masterd
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/standing"
 	"rolekey/masterd/state"
 )
 
@@ -28,7 +27,7 @@ func (r *fakeRaft) Watch() <-chan struct{} { return r.changed }
 // keeps its context and its listener, and a waiting read ends.
 func TestLostAddressEndsReadsAndKeepsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		self := &standing.Membership{}
+		self := &Membership{}
 		self.UUID = cluster.NodeID{1}
 		params := state.Params{MasterAddress: &cluster.MasterAddress{Address: netip.MustParsePrefix("192.0.2.9/24")}}
 		raft := &fakeRaft{changed: make(chan struct{})}

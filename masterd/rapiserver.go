@@ -1,6 +1,7 @@
 // Package rapiserver serves the remote API over HTTPS while this node is a master candidate. It listens
 // on masterd's own addresses and, while this node is the master, also on the cluster address.
-package rapiserver
+
+package masterd
 
 import (
 	"context"
@@ -15,7 +16,6 @@ import (
 
 	"rolekey/internal/task"
 	"rolekey/internal/webserver"
-	"rolekey/masterd/standing"
 	"rolekey/masterd/state"
 )
 
@@ -32,7 +32,7 @@ type RAPIServerRaft interface {
 // RAPIServerConfig configures the server. All fields except Addresses and IsClockAgreed are required.
 type RAPIServerConfig struct {
 	Handler   http.Handler
-	Self      *standing.Membership
+	Self      *Membership
 	Raft      RAPIServerRaft
 	Known     func() (*state.State, error) // returns the state from which the TLS certificate is built
 	Addresses []netip.Addr                 // the addresses that masterd listens on; empty if it listens on all

@@ -5,7 +5,8 @@
 //
 // Noded sends a view after every change, and a complete view when either daemon has started. Masterd
 // cannot request a view, because only root may use noded's socket.
-package standing
+
+package masterd
 
 import (
 	"context"

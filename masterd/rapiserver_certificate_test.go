@@ -1,4 +1,4 @@
-package rapiserver
+package masterd
 
 import (
 	"net/netip"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/standing"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
@@ -30,7 +29,7 @@ func TestCertificateNames(t *testing.T) {
 	if s.CA.Key, err = ca.MarshalKey(); err != nil {
 		t.Fatal(err)
 	}
-	c := &certificates{state: func() (*state.State, error) { return s, nil }, self: &standing.Membership{UUID: self.UUID}, now: time.Now}
+	c := &certificates{state: func() (*state.State, error) { return s, nil }, self: &Membership{UUID: self.UUID}, now: time.Now}
 
 	for _, tt := range []struct {
 		self, other cluster.Name

@@ -1,4 +1,4 @@
-package rapiserver
+package masterd
 
 import (
 	"crypto"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/standing"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
@@ -22,7 +21,7 @@ import (
 // itself, and keeps the private key only in memory.
 type certificates struct {
 	state func() (*state.State, error)
-	self  *standing.Membership
+	self  *Membership
 	now   func() time.Time
 
 	isClockAgreed func() bool // see RAPIServerConfig.IsClockAgreed; may be nil
@@ -77,7 +76,7 @@ func (c *certificates) isDue() bool {
 
 // listNamesAndAddresses lists the names and addresses at which clients reach the candidate self. They
 // include the loopback names, for clients on the candidate and for SSH tunnels to it.
-func listNamesAndAddresses(s *state.State, self *standing.Membership) (names []cluster.Name, addrs []netip.Addr) {
+func listNamesAndAddresses(s *state.State, self *Membership) (names []cluster.Name, addrs []netip.Addr) {
 	addrs = self.Addresses
 	if n := s.Node(self.UUID); n != nil {
 		names = append(names, n.Name)
