@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/health"
-	"rolekey/masterd/internal/sessions"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -39,18 +39,18 @@ func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest tim
 		return list, oldest, false
 	}
 
-	answers := map[cluster.NodeID]sessions.ConnectionsAnswer{}
+	answers := map[cluster.NodeID]access.ConnectionsAnswer{}
 	for id, r := range l.ListAccessReports() {
 		if r.Time.IsZero() || r.Error != "" || l.Contact(id).Failures > 0 {
 			continue
 		}
-		answers[id] = sessions.ConnectionsAnswer{Logins: r.Logins}
+		answers[id] = access.ConnectionsAnswer{Logins: r.Logins}
 		if oldest.IsZero() || r.Time.Before(oldest) {
 			oldest = r.Time
 		}
 	}
 
-	return sessions.ListConnections(st, answers), oldest, true
+	return access.ListConnections(st, answers), oldest, true
 }
 
 func (d *Daemon) assess(st *state.State, asMaster func(*leader.Leader, *state.State) *health.Assessment) *health.Assessment {

@@ -14,7 +14,7 @@
 //     other nodes, the leader computes until when they may trust an older map.
 //
 // After a revocation, the leader also asks the nodes, on behalf of the job, what access remains
-// (remaining_query.go). Package masterd/internal/access evaluates their answers.
+// (remaining_query.go). Package masterd/access evaluates their answers.
 //
 // # Between changes
 //

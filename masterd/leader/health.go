@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

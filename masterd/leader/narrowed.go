@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/pending"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

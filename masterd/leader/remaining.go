@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/accessquery"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/rpc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 )
 

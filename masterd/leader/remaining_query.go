@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/sessions"
+	"rolekey/masterd/access"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -27,10 +27,10 @@ func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
 		return wire.Sessions{}, err
 	}
 
-	answers := map[cluster.NodeID]sessions.ConnectionsAnswer{}
+	answers := map[cluster.NodeID]access.ConnectionsAnswer{}
 	ask := func(n *state.Node) (rpc.LoginsReport, error) { return a.b.FetchLogins(ctx, n.UUID) }
 	for _, got := range task.Collect(s.SortedNodes(), task.Unlimited, ask) {
-		answers[got.Item.UUID] = sessions.ConnectionsAnswer{Logins: got.Value, Err: got.Err}
+		answers[got.Item.UUID] = access.ConnectionsAnswer{Logins: got.Value, Err: got.Err}
 	}
-	return sessions.ListConnections(s, answers), nil
+	return access.ListConnections(s, answers), nil
 }

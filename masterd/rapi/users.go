@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"

@@ -33,7 +33,7 @@
 // has reported no other authorized_keys line, connection or process of these keys. The master commits
 // clearances, so that its successor can treat old revocations as complete even on a node that is down.
 // It also commits sightings, which are reports of remaining access from the nodes. Package
-// masterd/internal/access computes the list of remaining access from the records, the clearances and
+// masterd/access computes the list of remaining access from the records, the clearances and
 // the nodes' reports.
 //
 // A revocation never fails for lack of room for its record. A full list drops its oldest record. If

@@ -212,7 +212,7 @@ var pure = map[string]string{
 	"masterd/state":             "every replica must compute the same",
 	"masterd/roles":             "the planner maps (state, request, now) to steps",
 	"masterd/query":             "a filter maps a row to yes or no",
-	"masterd/internal/access":   "the list of remaining access follows from state, reports and time",
+	"masterd/access":            "the list of remaining access follows from state, reports and time",
 	"masterd/internal/health":   "every surface shows the same assessment",
 	"masterd/internal/losses":   "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",

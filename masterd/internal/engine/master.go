@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
+	"rolekey/masterd/access"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/roles"

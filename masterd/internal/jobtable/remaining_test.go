@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

@@ -3,7 +3,7 @@ package accessops
 import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
 )

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/opcode"

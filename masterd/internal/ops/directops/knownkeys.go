@@ -2,7 +2,7 @@ package directops
 
 import (
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 )
 

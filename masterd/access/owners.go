@@ -1,4 +1,4 @@
-package sessions
+package access
 
 import (
 	"net/netip"

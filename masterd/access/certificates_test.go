@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/access"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 )
 

@@ -1,6 +1,7 @@
 // Package sessions identifies the people and nodes behind the SSH connections that nodes report. It
 // does no I/O.
-package sessions
+
+package access
 
 import (
 	"cmp"
