@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/engine"
 	"rolekey/rpc"
 )
 

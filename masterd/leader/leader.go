@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/internal/voterclocks"

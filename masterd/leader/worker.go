@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

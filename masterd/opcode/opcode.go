@@ -1,5 +1,5 @@
 // Package opcode defines the names of the operations that jobs consist of, and builds and inspects
-// their JSON form. The job engine, masterd/internal/engine, runs them.
+// their JSON form. The job engine, masterd/engine, runs them.
 package opcode
 
 import (

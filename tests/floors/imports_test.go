@@ -38,8 +38,8 @@ func TestCheckImport(t *testing.T) {
 		{"masterd/recovery", "masterd", false, "storage is below daemon"},
 		{"masterd/rapi/wire", "masterd/state", false, "formats is below state"},
 		{"masterd/rapi", "masterd/internal/ops", false, ""},
-		{"masterd/rapi", "masterd/internal/engine", false, "API is below engine"},
-		{"masterd/internal/engine", "masterd/internal/ops/nodeops", false, "engine is below operations"},
+		{"masterd/rapi", "masterd/engine", false, "API is below engine"},
+		{"masterd/engine", "masterd/internal/ops/nodeops", false, "engine is below operations"},
 		{"masterd/internal/ops/nodeops", "masterd/leader", false, "operations is below leader"},
 		{"tools/internal/output", "tools/internal/cli/core", false, "libraries is below commands"},
 		{"tools/internal/cli/nodes", "tools/cli", false, "commands is below programs"},
@@ -49,8 +49,8 @@ func TestCheckImport(t *testing.T) {
 		{"noded/upkeep", "noded/internal/extra", false, ""},
 		{"noded/internal/extra", "noded/sshd", false, ""},
 		{"masterd/internal/extra", "internal/safetext", false, ""},
-		{"masterd/internal/ops/extra", "masterd/internal/engine", false, ""},
-		{"masterd/internal/opsextra", "masterd/internal/engine", false, "logic is below engine"},
+		{"masterd/internal/ops/extra", "masterd/engine", false, ""},
+		{"masterd/internal/opsextra", "masterd/engine", false, "logic is below engine"},
 		{"noded/internal/extra", "noded", false, "below daemon"},
 
 		// Restrictions.

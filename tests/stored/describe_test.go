@@ -30,7 +30,7 @@ var documents = []struct{ name, pkg, goType string }{
 	{"roster-change", "rolekey/candmap", "wireChange"},
 	{"host-keys", "rolekey/pki", "wireHosts"},
 	{"job/options", "rolekey/masterd/opcode", "Options"},
-	{"job/checkpoint", "rolekey/masterd/internal/engine", "Checkpoint"},
+	{"job/checkpoint", "rolekey/masterd/engine", "Checkpoint"},
 }
 
 // describeSettings returns the lines for the given settings. A line that states a feature level ends
@@ -64,7 +64,7 @@ type description struct {
 func describeFormats(t *testing.T) []string {
 	t.Helper()
 	sources := loadSources(t, statePackage, "rolekey/candmap", "rolekey/pki", "rolekey/masterd/opcode",
-		"rolekey/masterd/roles", "rolekey/masterd/internal/engine", "rolekey/masterd/internal/ops/...")
+		"rolekey/masterd/roles", "rolekey/masterd/engine", "rolekey/masterd/internal/ops/...")
 
 	d := &description{t: t}
 	for _, doc := range documents {

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/internal/rotation"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 )

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -5,7 +5,7 @@ package jobtable
 import (
 	"slices"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/internal/ops/clusterops"
 	"rolekey/masterd/internal/ops/grantops"

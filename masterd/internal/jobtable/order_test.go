@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

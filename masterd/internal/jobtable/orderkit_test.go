@@ -13,8 +13,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/waittest"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 )
 

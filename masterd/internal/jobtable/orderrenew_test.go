@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"
 )

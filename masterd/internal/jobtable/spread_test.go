@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

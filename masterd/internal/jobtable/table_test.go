@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )

@@ -23,7 +23,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"

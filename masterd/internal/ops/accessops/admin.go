@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"

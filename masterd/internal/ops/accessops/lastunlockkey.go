@@ -3,7 +3,7 @@ package accessops
 import (
 	"context"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/opcode"
 )

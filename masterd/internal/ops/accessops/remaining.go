@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/opcode"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/opcode"
 )
 

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/internal/lastverify"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/verify"
 )

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/internal/ops/nodeops"

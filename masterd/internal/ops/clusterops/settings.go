@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/internal/ops/rotateops"

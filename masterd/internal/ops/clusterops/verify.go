@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"

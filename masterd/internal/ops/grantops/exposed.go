@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/roles"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/internal/report/textform"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/roles"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/rotation"

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/caupdate"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/state"
 )
 

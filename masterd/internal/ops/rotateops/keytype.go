@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"

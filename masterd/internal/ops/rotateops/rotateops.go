@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
 )

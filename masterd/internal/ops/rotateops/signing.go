@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/state"
 	"rolekey/pki"
