@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/readiness"
 	"rolekey/masterd/backup"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/pki"
 	"rolekey/rpc"
 )

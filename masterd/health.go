@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

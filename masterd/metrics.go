@@ -9,9 +9,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/rotation"
-	"rolekey/masterd/internal/verdict"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -216,7 +215,7 @@ func noteExpiry(ends map[string]time.Time, kind string, der []byte) {
 // collectHealth adds the metrics derived from the master's health assessment h. None of them identifies
 // a person.
 func collectHealth(add monitor.Add, h *health.Assessment) {
-	v, _ := verdict.JudgeCluster(h)
+	v, _ := health.JudgeCluster(h)
 	for _, level := range finding.ListSeverities() {
 		add(metricHealth, monitor.Bool(level == v.Level), string(level))
 	}

@@ -7,7 +7,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 

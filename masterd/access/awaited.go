@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 )
 
 // adviceForGap holds, for each kind of failed check, what the administrator can do on the node to make

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

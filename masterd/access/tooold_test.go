@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"

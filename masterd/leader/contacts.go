@@ -14,8 +14,8 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

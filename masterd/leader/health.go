@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

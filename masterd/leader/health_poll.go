@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"

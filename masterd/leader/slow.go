@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/health"
 	"rolekey/rpc"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -4,8 +4,7 @@ import (
 	"net/http"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
-	"rolekey/masterd/internal/verdict"
+	"rolekey/masterd/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -27,7 +26,7 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	}
 
 	h := a.b.AssessHealth(s)
-	v, public := verdict.JudgeCluster(h)
+	v, public := health.JudgeCluster(h)
 	ready := h.AssessReadiness()
 	if !seesPeople(r) {
 		v = public

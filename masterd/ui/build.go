@@ -11,8 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
-	"rolekey/masterd/internal/verdict"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 
@@ -63,7 +62,7 @@ func Build(f *Facts) *Status {
 		}
 	}
 
-	whole, public := verdict.JudgeCluster(h)
+	whole, public := health.JudgeCluster(h)
 	if h.Leads {
 		ready := h.AssessReadiness()
 		whole.Findings = append(whole.Findings, ready.Notices...)

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

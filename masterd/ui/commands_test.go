@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

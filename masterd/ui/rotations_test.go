@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 )
 
 // TestRotationOnPage: the page is not green during a rotation, and shows nothing that a node says.

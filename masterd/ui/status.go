@@ -6,7 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/verdict"
+	"rolekey/masterd/health"
 )
 
 // Level is the severity with which the status page shows the cluster, a node or a problem.
@@ -50,8 +50,8 @@ type Status struct {
 	MoreRemaining int          `json:"more_remaining,omitempty"` // number of entries omitted from Remaining
 	Connections   *Connections `json:"connections"`              // nil if this candidate has no data on SSH connections
 
-	public verdict.Verdict // the headline and findings for callers without the permission "admin"
-	route  finding.Route   // decides which commands are shown as commands for the master
+	public health.Verdict // the headline and findings for callers without the permission "admin"
+	route  finding.Route  // decides which commands are shown as commands for the master
 }
 
 // Remaining is a revoked credential that may still work.

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/verdict"
+	"rolekey/masterd/health"
 )
 
 // levels maps the severity of a finding to the Level that the page shows.
@@ -32,7 +32,7 @@ type shownFinding struct {
 
 // showVerdict sets the fields of s that come from v, the overall assessment of the cluster: the level,
 // the headline, the findings, the last verify and the next expiry.
-func (s *Status) showVerdict(v verdict.Verdict) {
+func (s *Status) showVerdict(v health.Verdict) {
 	s.Level = cmp.Or(levels[v.Level], s.Level)
 	paragraphs := v.Findings.ListParagraphs()
 	finding.OmitRepeatedRemedies(paragraphs)
@@ -92,7 +92,7 @@ func listProblems(list finding.List) []Problem {
 	return out
 }
 
-func describeVerify(v *verdict.LastVerify) *Verify {
+func describeVerify(v *health.LastVerify) *Verify {
 	if v == nil {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state/statetest"
 )
 

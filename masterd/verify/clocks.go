@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 )

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

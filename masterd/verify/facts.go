@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

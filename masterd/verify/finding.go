@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 )
 
 // Repair identifies a safe way to fix a finding automatically. A finding has RepairNone if a repair

@@ -2,7 +2,7 @@ package verify
 
 import (
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -14,8 +14,8 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

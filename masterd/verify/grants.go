@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

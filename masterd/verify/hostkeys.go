@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

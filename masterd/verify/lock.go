@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

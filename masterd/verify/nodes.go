@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -6,7 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/internal/lastverify"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )

@@ -4,7 +4,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 )
 
 // checkRotations reports unfinished key rotations of the service CAs.

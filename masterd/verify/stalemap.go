@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

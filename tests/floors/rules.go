@@ -213,7 +213,7 @@ var pure = map[string]string{
 	"masterd/roles":             "the planner maps (state, request, now) to steps",
 	"masterd/query":             "a filter maps a row to yes or no",
 	"masterd/access":            "the list of remaining access follows from state, reports and time",
-	"masterd/internal/health":   "every surface shows the same assessment",
+	"masterd/health":            "every surface shows the same assessment",
 	"masterd/internal/losses":   "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",

@@ -36,7 +36,7 @@ Three families of codes are described elsewhere:
 // error unless the catalog describes exactly the codes that src uses.
 func (p *page) addCatalog(src source, topics []catalog.Topic) {
 	reported := findReportedCodes(src)
-	for _, condition := range src.listConstants("masterd/internal/health", "Condition") {
+	for _, condition := range src.listConstants("masterd/health", "Condition") {
 		delete(reported, condition.name)
 	}
 

@@ -1,5 +1,5 @@
 // Package readiness defines the types with which nodes and the master report how well a cluster is
-// prepared for an emergency. Package masterd/internal/health computes the Report.
+// prepared for an emergency. Package masterd/health computes the Report.
 package readiness
 
 import (

@@ -80,7 +80,7 @@ var mentions = []string{
 	// These return a bare command, for JSON or for callers that add the condition.
 	"internal/report/textform/offline.go FormatGanetiOfflineCommand",
 	"internal/report/textform/offline.go FormatOfflineCommand",
-	"masterd/internal/health/remedies.go FormatOfflineCommand",
+	"masterd/health/remedies.go FormatOfflineCommand",
 	"masterd/internal/rotation/services.go judgeService",
 	"masterd/state/adminscope.go FormatRemedy",
 	"masterd/state/recovered.go AdviseOnReturned",

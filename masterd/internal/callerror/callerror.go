@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 )
 
 // ErrSlow is wrapped in the error of a call that timed out although the node still answers health

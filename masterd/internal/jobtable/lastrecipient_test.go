@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
 	"rolekey/masterd/backup"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"

@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

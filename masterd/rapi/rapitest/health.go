@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

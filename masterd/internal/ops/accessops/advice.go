@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/roles"

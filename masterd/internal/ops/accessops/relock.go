@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/health"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"

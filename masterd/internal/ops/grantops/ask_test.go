@@ -9,8 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/engine"
+	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
 )
 
 const (
@@ -37,7 +36,7 @@ type LastVerify struct {
 	missed []string
 }
 
-func findLastVerify(h *health.Assessment) *LastVerify {
+func findLastVerify(h *Assessment) *LastVerify {
 	r := h.State.FindLastVerify()
 	if r == nil {
 		return nil
@@ -76,8 +75,8 @@ func findLastVerify(h *health.Assessment) *LastVerify {
 // isWatched reports whether the master's continuous health assessment h supersedes f, a finding of
 // verify. A finding about sshd is superseded only while h shows the same problem, because verify checks
 // sshd more thoroughly than the master does.
-func isWatched(f finding.Finding, h *health.Assessment) bool {
-	if c := health.Condition(f.Code); c == health.SSHDRefuses || c == health.CannotWrite {
+func isWatched(f finding.Finding, h *Assessment) bool {
+	if c := Condition(f.Code); c == SSHDRefuses || c == CannotWrite {
 		return f.Omitted == 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), func(name string) bool {
 			n := h.State.NodeByName(cluster.Name(name))
 			return n == nil || !h.FindNode(n.UUID).Has(c)
@@ -87,12 +86,12 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
 	}
-	return health.IsMonitored(f)
+	return IsMonitored(f)
 }
 
 // areClocksKnown reports whether the master has a clock reading for every node that finding f may
 // concern. The reading of a node that has not answered this master is missing.
-func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
+func areClocksKnown(f finding.Finding, h *Assessment) bool {
 	names := f.ListNames(finding.KindNode)
 	isAboutAll := len(names) == 0 || f.Omitted > 0
 	if isAboutAll {

@@ -1,7 +1,8 @@
 // Package verdict decides whether a cluster is healthy and, if not, what the administrator should do.
 // It combines the master's health assessment with the findings of the last gnt-cluster verify. The
 // status page and gnt-cluster status only display the result.
-package verdict
+
+package health
 
 import (
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/redact"
 )
 
@@ -35,7 +35,7 @@ type ServiceExpiry struct {
 
 // JudgeCluster returns two versions of the cluster's verdict. whole is for callers with the admin permission.
 // public is for all other callers; it has the same level and headline, but no information about people.
-func JudgeCluster(h *health.Assessment) (whole, public Verdict) {
+func JudgeCluster(h *Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access := groupFindings(listRemaining(h))
 	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
@@ -92,20 +92,20 @@ func sortFindings(list finding.List) finding.List {
 // rankFinding returns the sort rank of f; higher is more urgent. A fork in the history of maps outranks
 // every other finding, because the master's own state may then be wrong.
 func rankFinding(f finding.Finding) int {
-	if health.Condition(f.Code) == health.Fork {
+	if Condition(f.Code) == Fork {
 		return finding.Error.Rank() + 1
 	}
 	return f.Severity.Rank()
 }
 
-func listRemaining(h *health.Assessment) (list finding.List) {
+func listRemaining(h *Assessment) (list finding.List) {
 	// Omit exposed CA keys, which the finding about the CA's rotation already covers.
 	for _, e := range h.Remaining.OmitReason(remaining.KnownRoot) {
 		f := e.AsFinding()
 		if e.IsAwaited {
 			f = e.AsProgress()
 		}
-		f.Severity = health.RateRemaining(e)
+		f.Severity = RateRemaining(e)
 		list = append(list, f)
 	}
 	return list
@@ -113,18 +113,18 @@ func listRemaining(h *health.Assessment) (list finding.List) {
 
 // listConditions returns the findings about nodes that are not healthy. If this node is not the master,
 // it omits nodes whose condition is unknown, because the headline already explains why.
-func listConditions(h *health.Assessment) (list finding.List) {
-	found := map[health.Condition]finding.List{}
+func listConditions(h *Assessment) (list finding.List) {
+	found := map[Condition]finding.List{}
 	for _, n := range h.Nodes {
 		for _, f := range n.Findings {
-			if c := health.Condition(f.Code); c != health.Healthy && (h.Leads || c != health.Unknown) {
+			if c := Condition(f.Code); c != Healthy && (h.Leads || c != Unknown) {
 				found[c] = append(found[c], f)
 			}
 		}
 	}
 
-	delete(found, health.WrongClock) // Judge lists the findings about clocks together
-	for _, d := range health.Descriptions() {
+	delete(found, WrongClock) // Judge lists the findings about clocks together
+	for _, d := range Descriptions() {
 		list = append(list, found[d.Condition]...)
 	}
 	return list
@@ -132,10 +132,10 @@ func listConditions(h *health.Assessment) (list finding.List) {
 
 // listClusterFindings returns findings about the cluster that need no redaction, because they contain
 // no text from nodes and nothing about people.
-func listClusterFindings(h *health.Assessment, next *ServiceExpiry) (list finding.List) {
+func listClusterFindings(h *Assessment, next *ServiceExpiry) (list finding.List) {
 	if h.Returned > 0 {
 		list = append(list, finding.Finding{
-			Code:     health.CodeReturned,
+			Code:     CodeReturned,
 			Severity: finding.Error,
 			Text:     "a recovery gave back access that had been revoked; root must confirm or remove it",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to list it")},
@@ -153,7 +153,7 @@ func listClusterFindings(h *health.Assessment, next *ServiceExpiry) (list findin
 	}
 
 	for _, r := range h.Rotations {
-		list = append(list, health.DescribeRotation(r, h.Now))
+		list = append(list, DescribeRotation(r, h.Now))
 	}
-	return slices.Concat(list, h.CheckRAPICertificate(), health.WarnOfNoRecipient(h.State, h.Now))
+	return slices.Concat(list, h.CheckRAPICertificate(), WarnOfNoRecipient(h.State, h.Now))
 }

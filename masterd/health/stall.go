@@ -1,10 +1,9 @@
-package verdict
+package health
 
 import (
 	"slices"
 
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 )
 
 // addStall prepends to the list a finding that says that the cluster cannot commit changes. Cluster
@@ -13,7 +12,7 @@ import (
 func addStall(list finding.List, stall finding.Finding) finding.List {
 	out := finding.List{stall}
 	for _, f := range list {
-		if c := health.Condition(f.Code); c != health.Fork && c != health.RefusesLog {
+		if c := Condition(f.Code); c != Fork && c != RefusesLog {
 			f.Remedies = slices.DeleteFunc(slices.Clone(f.Remedies), func(r finding.Remedy) bool { return r.Where == finding.Cluster })
 		}
 		out = append(out, f)

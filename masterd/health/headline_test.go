@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"strings"
@@ -6,14 +6,13 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
 )
 
 func TestLastingGapsKeepTheHeadline(t *testing.T) {
 	w := newWorld(t)
 	w.NotChecked = finding.List{remaining.DescribeUnchecked("a directory of accounts", nil)}
 	w.HasOnlyLastingGaps = true
-	if v, _ := JudgeCluster(health.Assess(w.Facts)); !strings.HasPrefix(v.Headline, "All is well") {
+	if v, _ := JudgeCluster(Assess(w.Facts)); !strings.HasPrefix(v.Headline, "All is well") {
 		t.Errorf("got %q, want that all is well", v.Headline)
 	}
 }

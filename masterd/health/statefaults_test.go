@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"crypto/ed25519"
@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -23,7 +22,7 @@ func (w *world) wantOnly(t *testing.T, level finding.Severity, code finding.Code
 		count = 0
 	}
 
-	v, _ := JudgeCluster(health.Assess(w.Facts))
+	v, _ := JudgeCluster(Assess(w.Facts))
 	if v.Level != level || len(v.Findings) != count || len(v.Findings.SelectCode(code)) != count {
 		t.Errorf("got %s with %+v, want %s with %d of %s", v.Level, v.Findings, level, count, code)
 	}
@@ -57,9 +56,9 @@ func TestRAPICertificateExpires(t *testing.T) {
 		}
 
 		w.State.RAPI.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-		w.wantOnly(t, level, health.CodeRAPICertificate)
+		w.wantOnly(t, level, CodeRAPICertificate)
 
-		w.addVerify(false, finding.Finding{Code: codeClusterCert, Severity: finding.Error, Remedies: health.AdviseRAPICertificate()})
-		w.wantOnly(t, level, health.CodeRAPICertificate)
+		w.addVerify(false, finding.Finding{Code: codeClusterCert, Severity: finding.Error, Remedies: AdviseRAPICertificate()})
+		w.wantOnly(t, level, CodeRAPICertificate)
 	}
 }

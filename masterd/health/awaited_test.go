@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"fmt"
@@ -7,7 +7,6 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state/statetest"
 )
 
@@ -38,7 +37,7 @@ func TestAwaitedConfirmationIsWorkInProgress(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.Remaining = tc.entries
-		whole, public := JudgeCluster(health.Assess(w.Facts))
+		whole, public := JudgeCluster(Assess(w.Facts))
 
 		for _, v := range []Verdict{whole, public} {
 			if v.Level != tc.level || !strings.HasPrefix(v.Headline, tc.headline) || len(v.Findings) != len(tc.entries) {

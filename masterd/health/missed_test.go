@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"encoding/json"
@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -35,12 +34,12 @@ func (s *site) verify(found finding.List, missed ...cluster.NodeID) {
 }
 
 func (s *site) judge() (whole, public Verdict) {
-	f := health.Facts{State: s.S, Now: s.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]health.Contact{}}
+	f := Facts{State: s.S, Now: s.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]Contact{}}
 	for id := range s.S.Nodes {
-		f.Contacts[id] = health.Contact{Version: s.S.Head().Version, Fresh: true, Masterd: health.MasterdWorks, Failed: id == s.silent}
+		f.Contacts[id] = Contact{Version: s.S.Head().Version, Fresh: true, Masterd: MasterdWorks, Failed: id == s.silent}
 	}
 	f.Remaining = s.remaining
-	return JudgeCluster(health.Assess(f))
+	return JudgeCluster(Assess(f))
 }
 
 func TestHeadlineAfterVerify(t *testing.T) {

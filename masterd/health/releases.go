@@ -1,19 +1,18 @@
-package verdict
+package health
 
 import (
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 )
 
 const codeMixedReleases finding.Code = "mixed-releases"
 
 // compareReleases returns a notice for each reachable node that runs a different release from the
 // master.
-func compareReleases(h *health.Assessment) (list finding.List) {
+func compareReleases(h *Assessment) (list finding.List) {
 	own := h.Contacts[h.State.Master].Release
 	for _, n := range h.Nodes {
 		c := h.Contacts[n.ID]
-		areBothKnown := own != "" && c.Release != "" && !c.Failed && !n.Has(health.Offline)
+		areBothKnown := own != "" && c.Release != "" && !c.Failed && !n.Has(Offline)
 		if areBothKnown && c.Release != own {
 			list = append(list, finding.Finding{
 				Code:     codeMixedReleases,

@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"slices"
@@ -6,7 +6,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -24,7 +23,7 @@ func listOpen(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
 	}
 
 	for _, e := range r.Open {
-		if !health.IsApplicable(e, s) {
+		if !IsApplicable(e, s) {
 			continue
 		}
 

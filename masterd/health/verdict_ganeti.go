@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"slices"
@@ -7,19 +7,18 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 )
 
 // listGanetiFindings returns findings about differences between Rolekey and the Ganeti cluster. It
 // omits a difference in a node's role if h.Remaining already reports that the node's demotion was
 // ignored.
-func listGanetiFindings(h *health.Assessment) (list finding.List) {
+func listGanetiFindings(h *Assessment) (list finding.List) {
 	if h.State.Ganeti == nil || !h.Leads {
 		return nil
 	}
 
-	for _, d := range health.CompareGaneti(h.State, h.Now) {
+	for _, d := range CompareGaneti(h.State, h.Now) {
 		isAboutRole := d.Code == string(wire.GanetiRoleDiffers) || d.Code == string(wire.GanetiDemotionIgnored)
 		isDemotion := func(e remaining.Entry) bool {
 			return e.Reason == remaining.DemotionIgnored && e.Holder.Name == string(d.Node)

@@ -1,27 +1,26 @@
-package verdict
+package health
 
 import (
 	"slices"
 
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
 // obstacles lists the conditions that keep verify from checking a node or its masterd.
-var obstacles = []health.Condition{
-	health.Unreachable, health.TooSlow, health.Stale, health.Locked, health.MasterdDown, health.NotJoined, health.Offline,
+var obstacles = []Condition{
+	Unreachable, TooSlow, Stale, Locked, MasterdDown, NotJoined, Offline,
 }
 
 // listMissed returns the present names of the nodes that the verify job r could not check. It omits a
 // node that still has one of the obstacles, because the status has a finding about that node.
-func listMissed(r *lastverify.VerifyResult, h *health.Assessment) (names []string) {
+func listMissed(r *lastverify.VerifyResult, h *Assessment) (names []string) {
 	// A job that ended below feature level lastverify.LevelLastVerify marks no node as missed, so consult its
 	// findings, too.
 	hadObstacle := map[string]bool{}
 	for _, f := range r.Findings {
-		if slices.Contains(obstacles, health.Condition(f.Code)) {
+		if slices.Contains(obstacles, Condition(f.Code)) {
 			for _, name := range f.ListNames(finding.KindNode) {
 				hadObstacle[name] = true
 			}

@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"encoding/json"
@@ -12,22 +12,21 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
 // world is a healthy cluster of three nodes.
-type world struct{ health.Facts }
+type world struct{ Facts }
 
 func newWorld(t *testing.T) *world {
 	lab := statetest.New(t)
 	lab.Add(2)
 	lab.Add(3)
 	lab.S.Jobs = map[int64]*state.Job{}
-	w := &world{health.Facts{State: lab.S, Now: lab.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]health.Contact{}}}
+	w := &world{Facts{State: lab.S, Now: lab.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]Contact{}}}
 	for id := range lab.S.Nodes {
-		w.Contacts[id] = health.Contact{Version: lab.S.Head().Version, Fresh: true, Masterd: health.MasterdWorks}
+		w.Contacts[id] = Contact{Version: lab.S.Head().Version, Fresh: true, Masterd: MasterdWorks}
 	}
 	return w
 }
@@ -65,7 +64,7 @@ func TestVerdict(t *testing.T) {
 		}, finding.Error, []string{failed}},
 		"mixed releases": {func(w *world) {
 			for i, release := range []string{"0.5.0", "", "0.5.1"} {
-				w.Contacts[statetest.ID(i+1)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Masterd: health.MasterdWorks, Release: release}
+				w.Contacts[statetest.ID(i+1)] = Contact{Version: w.State.Head().Version, Fresh: true, Masterd: MasterdWorks, Release: release}
 			}
 		}, finding.OK, []string{"node3.lab.test: runs another release than the master, which has 0.5.0"}},
 		"the node is removed": {func(w *world) {
@@ -75,12 +74,12 @@ func TestVerdict(t *testing.T) {
 		"the node is back": {func(w *world) { w.addVerify(false, silent) }, finding.OK, nil},
 		"the node is still silent": {func(w *world) {
 			w.addVerify(false, silent)
-			w.Contacts[statetest.ID(3)] = health.Contact{Failed: true}
+			w.Contacts[statetest.ID(3)] = Contact{Failed: true}
 		}, finding.Error, []string{"node3.lab.test: does not answer"}},
 		"only verify knows of sshd": {func(w *world) { w.addVerify(false, refusing) }, finding.Error, []string{"node3.lab.test: refuses (last verify)"}},
 		"both know of sshd": {func(w *world) {
 			w.addVerify(false, refusing)
-			w.Contacts[statetest.ID(3)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Refusal: "no"}
+			w.Contacts[statetest.ID(3)] = Contact{Version: w.State.Head().Version, Fresh: true, Refusal: "no"}
 		}, finding.Error, []string{"node3.lab.test: has an sshd that refuses keys of the cluster"}},
 		"never heard":    {func(w *world) { delete(w.Contacts, statetest.ID(3)) }, finding.Unknown, []string{"node3.lab.test: is in an unknown state"}},
 		"not the master": {func(w *world) { w.Leads, w.Contacts = false, nil }, finding.Unknown, nil},
@@ -90,7 +89,7 @@ func TestVerdict(t *testing.T) {
 	} {
 		w := newWorld(t)
 		c.edit(w)
-		v, _ := JudgeCluster(health.Assess(w.Facts))
+		v, _ := JudgeCluster(Assess(w.Facts))
 		var got []string
 		for _, f := range v.Findings {
 			got = append(got, f.Summarize())
@@ -108,9 +107,9 @@ func TestVerdict(t *testing.T) {
 func TestReadersGetTheLevelWithoutPeople(t *testing.T) {
 	w := newWorld(t)
 	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "a key of alice", People: []string{"alice"}})
-	w.Contacts[statetest.ID(2)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Denied: "alice"}
+	w.Contacts[statetest.ID(2)] = Contact{Version: w.State.Head().Version, Fresh: true, Denied: "alice"}
 	w.Remaining = remaining.List{{Holder: remaining.Holder{Kind: remaining.Person, Name: "alice"}, Severity: remaining.Open, Detail: "alice", Remedy: "alice"}}
-	whole, public := JudgeCluster(health.Assess(w.Facts))
+	whole, public := JudgeCluster(Assess(w.Facts))
 	if text := fmt.Sprint(public, *public.Verify); strings.Contains(text, "alice") || public.Level != finding.Error || len(public.Findings) != 3 {
 		t.Errorf("a reader gets %s", text)
 	}
@@ -126,7 +125,7 @@ func TestFindingsKeepTheirRemedies(t *testing.T) {
 	w := newWorld(t)
 	cure := []finding.Remedy{finding.RunInCluster("a"), finding.RunInCluster("b")}
 	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "one", Remedies: cure}, finding.Finding{Severity: finding.Warning, Text: "two", Remedies: cure})
-	v, _ := JudgeCluster(health.Assess(w.Facts))
+	v, _ := JudgeCluster(Assess(w.Facts))
 	want := append(cure[:2:2], finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"))
 	if len(v.Findings) != 2 || !slices.Equal(v.Findings[1].Remedies, want) {
 		t.Errorf("the findings are %+v", v.Findings)
@@ -138,7 +137,7 @@ func TestFindingStaysForOmittedNodes(t *testing.T) {
 	w := newWorld(t)
 	w.addVerify(true, finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Omitted: 1})
 	w.addJob(`{"OP_ID":"OP_NODE_REMOVE","node_name":"old"}`, true)
-	if v, _ := JudgeCluster(health.Assess(w.Facts)); v.Level != finding.Warning || len(v.Findings.SelectCode("ENODETIME")) != 1 {
+	if v, _ := JudgeCluster(Assess(w.Facts)); v.Level != finding.Warning || len(v.Findings.SelectCode("ENODETIME")) != 1 {
 		t.Errorf("the level is %s, with the findings %+v", v.Level, v.Findings)
 	}
 }
@@ -155,7 +154,7 @@ func TestG4HeadlineClaimsOnlyWhatIsKnown(t *testing.T) {
 	} {
 		w := newWorld(t)
 		edit(w)
-		if v, _ := JudgeCluster(health.Assess(w.Facts)); v.Level != finding.OK || !strings.Contains(v.Headline, want) {
+		if v, _ := JudgeCluster(Assess(w.Facts)); v.Level != finding.OK || !strings.Contains(v.Headline, want) {
 			t.Errorf("got %q at the level %s, want %q at the level ok", v.Headline, v.Level, want)
 		}
 	}
@@ -163,13 +162,13 @@ func TestG4HeadlineClaimsOnlyWhatIsKnown(t *testing.T) {
 
 func TestDeadNodePrecedesRemainingAccess(t *testing.T) {
 	w := newWorld(t)
-	w.Contacts[statetest.ID(3)] = health.Contact{Failed: true}
-	h := health.Assess(w.Facts)
+	w.Contacts[statetest.ID(3)] = Contact{Failed: true}
+	h := Assess(w.Facts)
 	h.Remaining = append(h.Remaining, remaining.Entry{Severity: remaining.Open})
 
 	whole, public := JudgeCluster(h)
 	for _, got := range []finding.List{whole.Findings, public.Findings} {
-		if len(got) != 2 || got[0].Code != finding.Code(health.Unreachable) {
+		if len(got) != 2 || got[0].Code != finding.Code(Unreachable) {
 			t.Errorf("got %+v, want the dead node, and then the access", got)
 		}
 	}

@@ -1,4 +1,4 @@
-package verdict
+package health
 
 import (
 	"fmt"
@@ -9,15 +9,14 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 )
 
 // summarizeFindings returns the level and the headline of a cluster with the findings in list. doubts
 // and reminders are clauses for the headline, and raise no warning. The doubts appear only in place of
 // "All is well". The reminders also follow a headline about other problems.
-func summarizeFindings(h *health.Assessment, list finding.List, doubts, reminders []string) (level finding.Severity, headline string) {
-	level = health.PickWorse(h.Level, list.FindWorst())
+func summarizeFindings(h *Assessment, list finding.List, doubts, reminders []string) (level finding.Severity, headline string) {
+	level = PickWorse(h.Level, list.FindWorst())
 
 	switch {
 	case h.Stall != nil:
@@ -55,7 +54,7 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts, reminder
 
 // describeProblems returns the master's headline for the findings in list and the cluster's level. It
 // returns "" if they give no reason against "All is well".
-func describeProblems(h *health.Assessment, list finding.List, level finding.Severity) string {
+func describeProblems(h *Assessment, list finding.List, level finding.Severity) string {
 	problems := 0
 	for _, f := range list {
 		if f.Severity.Rank() >= finding.Warning.Rank() {
@@ -85,7 +84,7 @@ func describeProblems(h *health.Assessment, list finding.List, level finding.Sev
 // listReminders returns the headline's clauses about what is left for the administrator to do, although
 // nothing has failed: to verify the nodes that the last verify v missed, and to undrain the job queue.
 // v is nil if there was no verify.
-func listReminders(h *health.Assessment, v *LastVerify) (clauses []string) {
+func listReminders(h *Assessment, v *LastVerify) (clauses []string) {
 	if v != nil && len(v.missed) > 0 {
 		clauses = append(clauses, "the last verify missed "+safetext.JoinNames(v.missed, finding.MaxNamed))
 	}
@@ -100,7 +99,7 @@ func listReminders(h *health.Assessment, v *LastVerify) (clauses []string) {
 //
 // Another caveat is added if some checks for revoked access gave no result. It is left out if all those
 // checks are prevented by a permanent part of the site's setup, such as LDAP.
-func listDoubts(h *health.Assessment, c grants.ServiceCounts) (clauses []string) {
+func listDoubts(h *Assessment, c grants.ServiceCounts) (clauses []string) {
 	add := func(count int, e grants.Evidence) {
 		if count == 1 {
 			clauses = append(clauses, fmt.Sprintf("1 service is %s", e))

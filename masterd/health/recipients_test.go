@@ -1,10 +1,9 @@
-package verdict
+package health
 
 import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -12,7 +11,7 @@ import (
 func TestNoRecipientIsAWarning(t *testing.T) {
 	w := newWorld(t)
 	w.State.Revocations.Recipients = []state.RevokedRecipient{{WasLogin: true}}
-	whole, public := JudgeCluster(health.Assess(w.Facts))
+	whole, public := JudgeCluster(Assess(w.Facts))
 	if whole.Level != finding.Warning || len(public.Findings.SelectCode("backup-no-recipient")) != 1 {
 		t.Errorf("got the level %s and the findings %+v, want a warning about backups", whole.Level, public.Findings)
 	}
