@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 	"rolekey/rpc"
 )
 
@@ -33,7 +33,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 		changed := m.node.Watch()
 		credential := m.d.tpm.State().Status
 		done := m.lockFollowed.Load()
-		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
+		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(jobs.LockOrder(s), *done)) {
 			_ = task.Pause(ctx, lockDelay, nil) // if ctx is done, m.lock returns the error
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
@@ -73,7 +73,7 @@ func (m *candidate) lock(ctx context.Context) (o rpc.LockOrder, err error) {
 	newest := func() (rpc.LockOrder, error) {
 		s, err := m.known()
 		if err == nil {
-			o = nodekeys.LockOrder(s)
+			o = jobs.LockOrder(s)
 		}
 		return o, err
 	}

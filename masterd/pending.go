@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/pending"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 )
 
 // listPending returns the pending work of this daemon. It calls no other node.
@@ -36,5 +36,5 @@ func (m *candidate) listReplicaWork() []pending.Work {
 		return pending.Report(pending.Raft, "", err.Error())
 	}
 	done := m.lockFollowed.Load()
-	return pending.ReportIf(done == nil || !reflect.DeepEqual(nodekeys.LockOrder(s), *done), pending.Lock)
+	return pending.ReportIf(done == nil || !reflect.DeepEqual(jobs.LockOrder(s), *done), pending.Lock)
 }

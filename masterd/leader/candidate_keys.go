@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -110,7 +110,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 			l.queueRekey(ctx, n)
 		case err != nil:
 			l.cfg.Log.Debug("candidate keys are not confirmed", zap.String("node", string(n.Name)), zap.Error(err))
-		case keys.Installed == want && nodekeys.ProvedKeys(ctx, l.cfg.Nodes, st, n) != nil:
+		case keys.Installed == want && jobs.ProvedKeys(ctx, l.cfg.Nodes, st, n) != nil:
 			// Autolock is on, and the node has not proved that its keys are unlocked. Discard the SSH
 			// keys that it reported, so that they cannot trigger a key replacement job.
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil})
@@ -139,7 +139,7 @@ func (l *Leader) mayInstallCert(node cluster.NodeID, cert cluster.Digest) bool {
 func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (rpc.CandidateKeys, error) {
 	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
-	return nodekeys.AskKeys(ctx, l.cfg.Nodes, st, n, nodekeys.KeyRequest(st, n, n.Certs.Candidate))
+	return jobs.AskKeys(ctx, l.cfg.Nodes, st, n, jobs.KeyRequest(st, n, n.Certs.Candidate))
 }
 
 // ensureSSHKeys queues the job that replaces the candidates' SSH keys, if necessary. The job is needed

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -92,7 +92,7 @@ func TestRollWaitsForWhoIsAway(t *testing.T) {
 func TestSharedKeyIsDeliveredAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lab := sshLab(t)
-		shared, err := nodekeys.NewSharedKey(cluster.DefaultSSHKey)
+		shared, err := jobs.NewSharedKey(cluster.DefaultSSHKey)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -63,8 +63,8 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 		w.postdated = listPostdated(st, now)
 	}
 
-	replaceCA := deep && rotateops.CADue(st, now) && l.IsClockAgreed()
-	due := replaceCA || rotateops.CertsDue(st, now, l.isUpToDate, deep && !l.isDateDisputed()) || l.canRenewPostdated(st, now)
+	replaceCA := deep && jobs.CADue(st, now) && l.IsClockAgreed()
+	due := replaceCA || jobs.CertsDue(st, now, l.isUpToDate, deep && !l.isDateDisputed()) || l.canRenewPostdated(st, now)
 	if !due {
 		if deep {
 			w.wait = 0
@@ -88,7 +88,7 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 
 func listPostdated(st *state.State, now time.Time) (nodes []cluster.NodeID) {
 	for id, n := range st.Nodes {
-		if rotateops.HasPostdatedCert(n, now) {
+		if jobs.HasPostdatedCert(n, now) {
 			nodes = append(nodes, id)
 		}
 	}
@@ -105,7 +105,7 @@ func (l *Leader) canRenewPostdated(st *state.State, now time.Time) bool {
 	return slices.ContainsFunc(l.certs.postdated, func(id cluster.NodeID) bool {
 		n := st.Node(id)
 		takesOrders := n != nil && !n.Flags.Offline && l.isUpToDate(id) && l.push.contacts.getContact(id).Ack.Fresh
-		return takesOrders && rotateops.HasPostdatedCert(n, now)
+		return takesOrders && jobs.HasPostdatedCert(n, now)
 	})
 }
 

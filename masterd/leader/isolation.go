@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -69,5 +69,5 @@ func (l *Leader) destroyState(ctx context.Context, id cluster.NodeID, name clust
 	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
 	reply, err := l.cfg.Nodes.KeyDestroy(ctx, id)
-	return nodekeys.KeyRemains(name, reply, err)
+	return jobs.KeyRemains(name, reply, err)
 }

@@ -16,9 +16,9 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -120,7 +120,7 @@ func New(cfg Config) *Leader {
 	l.rotator.IsReachable = l.isReachable
 	l.rotator.OnReport = l.followServices
 	l.rotator.FindInstance = l.findInstance
-	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
+	l.work = engine.New(worker{cfg.Nodes, l}, jobs.Table, cfg.Log.Named("jobs")).Run
 	return l
 }
 

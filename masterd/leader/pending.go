@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/pending"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -22,7 +22,7 @@ func (l *Leader) ListPending() []pending.Work {
 		l.listNodeWork(st),
 		l.listVoterWork(st),
 		l.listKeyWork(st),
-		pending.ReportIf(rotateops.CertsDue(st, l.now(), l.isUpToDate, false), pending.Certificates),
+		pending.ReportIf(jobs.CertsDue(st, l.now(), l.isUpToDate, false), pending.Certificates),
 		l.listLevelWork(st),
 		l.listPromotionWork(st),
 		l.listAccessWork(),

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/masterd/access"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -144,7 +144,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 		w.l.noteErased(gone, held.At())
 		w.l.storeConfirmations(ctx)
 	}
-	return nodekeys.KeyRemains(gone.Name, reply, err)
+	return jobs.KeyRemains(gone.Name, reply, err)
 }
 
 // Answers implements engine.Master. It checks that node is reachable by asking for its version, which a

@@ -1,10 +1,10 @@
 // Package renewtest gives tests outside masterd the master's rules for renewing certificates.
 package renewtest
 
-import "rolekey/masterd/internal/ops/rotateops"
+import "rolekey/masterd/jobs"
 
-// RenewLimit is [rotateops.RenewLimit].
-const RenewLimit = rotateops.RenewLimit
+// RenewLimit is [jobs.RenewLimit].
+const RenewLimit = jobs.RenewLimit
 
-// CertsDue is [rotateops.CertsDue].
-var CertsDue = rotateops.CertsDue
+// CertsDue is [jobs.CertsDue].
+var CertsDue = jobs.CertsDue

@@ -62,7 +62,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "operations",
-			packages: []string{"masterd/internal/jobtable", "masterd/internal/ops/..."},
+			packages: []string{"masterd/jobs", "masterd/internal/ops/..."},
 			why:      "an operation reaches the cluster through the engine",
 		},
 		{
