@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

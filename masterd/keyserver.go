@@ -10,8 +10,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

@@ -12,9 +12,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

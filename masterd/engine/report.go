@@ -12,8 +12,8 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

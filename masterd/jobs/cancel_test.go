@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

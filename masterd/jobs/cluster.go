@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 

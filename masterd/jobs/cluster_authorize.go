@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 )
 
 // After a switch to --ssh-authorize=command, each node tests whether its sshd asks noded for keys, and

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

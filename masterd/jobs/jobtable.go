@@ -1,4 +1,4 @@
-// Package jobs assembles the operations from the subpackages of masterd/internal/ops into the table
+// Package jobs assembles the operations from the subpackages of masterd/ops into the table
 // that the engine uses to run jobs.
 package jobs
 

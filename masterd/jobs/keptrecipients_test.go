@@ -11,8 +11,8 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
 	"rolekey/masterd/backup"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -11,8 +11,7 @@ import (
 	"rolekey/masterd/access"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -55,7 +54,7 @@ func TestLastRecipientBelowItsLevel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newLockedWorld(t, state.LevelRevokedRecipients-1, makeMember("alice", old, old), bob)
-			if err := directops.CheckAdminRemoval(w.State(), ops.AdminRequest{Name: "alice", Remove: true}, w.Now()); err != nil {
+			if err := ops.CheckAdminRemoval(w.State(), ops.AdminRequest{Name: "alice", Remove: true}, w.Now()); err != nil {
 				t.Errorf("the remote API refuses a removal: %v", err)
 			}
 			if j := w.finish(w.submit(change(w, true))); j.Status != state.JobSuccess || w.State().Lock.Shared != "" {
@@ -103,7 +102,7 @@ func TestKeptKeyIsLoginAgain(t *testing.T) {
 	old := personalKey(t)
 	w := newLockedWorld(t, cluster.FeatureLevel, makeMember("alice", old, old), makeLogin("bob", personalKey(t)))
 	w.runTwice(modifyPerson("alice", `"remove":true`))
-	if _, err := directops.NewProofKey().PlanLock(w.State(), wire.LockSet{Shared: formatRecipient(old)}, false, w.Now()); err == nil {
+	if _, err := ops.NewProofKey().PlanLock(w.State(), wire.LockSet{Shared: formatRecipient(old)}, false, w.Now()); err == nil {
 		t.Error("the revoked key is accepted as the unlock key")
 	}
 

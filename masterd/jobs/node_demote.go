@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"

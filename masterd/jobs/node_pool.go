@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

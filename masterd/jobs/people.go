@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 )
 

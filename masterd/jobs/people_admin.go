@@ -12,9 +12,8 @@ import (
 
 	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/losses"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -229,7 +228,7 @@ func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPl
 		return &state.RAPIAdminChange{Name: name, Permission: c.Permission, Digest: old.Digest, NotAfter: old.NotAfter}, nil
 	}
 
-	change, der, err := directops.IssueAdminCertificate(s, name, *c, p.Next.Until, now)
+	change, der, err := ops.IssueAdminCertificate(s, name, *c, p.Next.Until, now)
 	if invalid, ok := errors.AsType[*ops.InputError](err); ok {
 		return nil, ops.Prereq(roles.WrongInput, "%v", invalid)
 	}

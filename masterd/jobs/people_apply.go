@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/internal/losses"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

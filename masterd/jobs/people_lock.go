@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

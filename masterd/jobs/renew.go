@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 )
 

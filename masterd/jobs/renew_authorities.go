@@ -13,10 +13,10 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"rolekey/internal/input/teamfile"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/report/audit"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/sshkeys"

@@ -10,9 +10,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/jobs"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

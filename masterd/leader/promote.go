@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

@@ -7,9 +7,8 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
@@ -78,7 +77,7 @@ func (a *api) setAdministrator(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, out, err := directops.PlanAdminCertificate(s, mux.Vars(r)["name"], body, a.now())
+	c, out, err := ops.PlanAdminCertificate(s, mux.Vars(r)["name"], body, a.now())
 	if err != nil {
 		return nil, err
 	}

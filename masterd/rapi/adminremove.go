@@ -9,8 +9,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -23,7 +22,7 @@ func (a *api) removeAdministrator(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := directops.CheckAdminRemoval(before, req, a.now()); err != nil || hasFlag(r, flagDryRun) {
+	if err := ops.CheckAdminRemoval(before, req, a.now()); err != nil || hasFlag(r, flagDryRun) {
 		return nil, err
 	}
 
@@ -98,7 +97,7 @@ func (a *api) describeRemoval(r *http.Request, before, after *state.State, job i
 	}
 	slices.Sort(out.IDs)
 
-	if warnings := directops.WarnOfRevokedPeople(before, after); len(warnings) > 0 {
+	if warnings := ops.WarnOfRevokedPeople(before, after); len(warnings) > 0 {
 		out.Revoked = &wire.PeopleRevoked{Warnings: warnings, Job: job}
 	}
 

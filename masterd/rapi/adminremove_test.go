@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

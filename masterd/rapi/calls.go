@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -41,7 +41,7 @@ func (a *api) cancelJobs(r *http.Request, list []*state.Job) (ids []int64) {
 }
 
 func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (any, error) {
-	out := directops.PlanArchive(s, req, !getCaller(r).Local, a.now())
+	out := ops.PlanArchive(s, req, !getCaller(r).Local, a.now())
 	if len(out.Archived) == 0 {
 		return out, nil
 	}
@@ -49,7 +49,7 @@ func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (
 }
 
 func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (any, error) {
-	plan := directops.PlanAdmission(s, req)
+	plan := ops.PlanAdmission(s, req)
 	res, err := a.b.Admit(r.Context(), AdmitSpec{
 		Name:      plan.Name,
 		Addresses: plan.Addresses,

@@ -3,7 +3,7 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/rapiusers"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 )
 
 // FastHashes makes passwords cheap for a test, and weak.

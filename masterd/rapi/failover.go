@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/audit"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 

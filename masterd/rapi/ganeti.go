@@ -4,8 +4,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -124,7 +123,7 @@ func (a *api) putGanetiRoles(r *http.Request) (any, error) {
 	}
 
 	plan := wire.GrantsPlan{Warnings: []string{}}
-	if !hasFlag(r, flagDryRun) && directops.TakesGrants(s, body, r.Header.Get(wire.RepeatedHeader) != "") {
+	if !hasFlag(r, flagDryRun) && ops.TakesGrants(s, body, r.Header.Get(wire.RepeatedHeader) != "") {
 		a.followGrants(r, &plan, true)
 	}
 	return wire.GanetiRolesStored{Job: plan.Job, Warnings: plan.Warnings}, nil
@@ -135,7 +134,7 @@ func (a *api) putGanetiReport(r *http.Request) (any, error) {
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
-	c, err := directops.PlanGanetiReport(body)
+	c, err := ops.PlanGanetiReport(body)
 	if err != nil {
 		return nil, err
 	}

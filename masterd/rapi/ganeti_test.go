@@ -9,8 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -47,7 +47,7 @@ func (a *api) getGrants(*http.Request) (any, error) {
 			Name:    v.Name,
 			Size:    v.Size,
 			Changed: v.Changed,
-			UsedBy:  directops.ListValueUsers(s, v.Kind, v.Name),
+			UsedBy:  ops.ListValueUsers(s, v.Kind, v.Name),
 		})
 	}
 	return out, nil
@@ -88,7 +88,7 @@ func (a *api) getGrantFile(r *http.Request) (any, error) {
 
 	v := s.Grants.Value(kind, name)
 	if v == nil {
-		return nil, directops.RefuseUnknownValue(kind, name)
+		return nil, ops.RefuseUnknownValue(kind, name)
 	}
 	return wire.GrantFile{Value: slices.Clone(v.Content.Reveal()[grants.SaltSize:])}, nil
 }

@@ -9,9 +9,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -29,7 +28,7 @@ func (a *api) putGrants(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, err := directops.PlanGrants(s, body, a.now())
+	c, err := ops.PlanGrants(s, body, a.now())
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +44,7 @@ func (a *api) putGrantValue(r *http.Request) (any, error) {
 	}
 
 	kind, name := mux.Vars(r)["kind"], mux.Vars(r)["name"]
-	if err := directops.CheckValueName(name); err != nil {
+	if err := ops.CheckValueName(name); err != nil {
 		return nil, err
 	}
 
@@ -55,7 +54,7 @@ func (a *api) putGrantValue(r *http.Request) (any, error) {
 	}
 	defer clear(body.Value)
 
-	c, err := directops.PlanValue(s, kind, name, body.Value)
+	c, err := ops.PlanValue(s, kind, name, body.Value)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +66,7 @@ func (a *api) removeGrantValue(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := directops.PlanValueRemoval(s, mux.Vars(r)["kind"], mux.Vars(r)["name"])
+	c, err := ops.PlanValueRemoval(s, mux.Vars(r)["kind"], mux.Vars(r)["name"])
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +84,7 @@ func (a *api) confirmGrants(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, err := directops.PlanConfirmation(s, body)
+	c, err := ops.PlanConfirmation(s, body)
 	if err != nil {
 		return nil, err
 	}
@@ -108,14 +107,14 @@ func (a *api) renewGrant(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c := directops.PlanRenewal(s, body)
+	c := ops.PlanRenewal(s, body)
 	c.Made = job != 0
 	return a.changeGrants(r, s, c)
 }
 
 // changeGrants commits a change of the grants and, if necessary, submits a job that waits for the nodes
 // to apply it. The response describes how the change affects the nodes.
-func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsChange) (any, error) {
+func (a *api) changeGrants(r *http.Request, s *state.State, c ops.GrantsChange) (any, error) {
 	c.DryRun = c.DryRun || hasFlag(r, flagDryRun)
 	e, err := c.PlanEffect(s, func(id cluster.NodeID) (rpc.GrantsReport, error) { return a.b.GrantsReport(r.Context(), id) }, a.now())
 	if err != nil {
@@ -147,7 +146,7 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.b.ReportUnits, s, e.Next, observed)
 	})
 	if c.Kind() == state.KindGrants {
-		e.Warnings = append(e.Warnings, directops.WarnOfReloads(r.Context(), a.b.ReportUnits, e.Next, c.DryRun)...)
+		e.Warnings = append(e.Warnings, ops.WarnOfReloads(r.Context(), a.b.ReportUnits, e.Next, c.DryRun)...)
 	}
 	background.Wait()
 	return e.GrantsPlan, nil

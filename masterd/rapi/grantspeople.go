@@ -9,8 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -58,7 +57,7 @@ func (a *api) issuePersonCertificate(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, out, err := directops.PlanPersonCertificate(&e, csr, a.now())
+	c, out, err := ops.PlanPersonCertificate(&e, csr, a.now())
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +81,7 @@ func (a *api) checkPersonCertificate(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	out := wire.PersonCertificateCheck{Status: wire.CertificateVoid, Roots: directops.ListRoots(e.Authority)}
+	out := wire.PersonCertificateCheck{Status: wire.CertificateVoid, Roots: ops.ListRoots(e.Authority)}
 	var serial grants.Serial
 	if text := r.URL.Query().Get("serial"); text != "" && serial.UnmarshalText([]byte(text)) != nil {
 		return nil, badRequest("Invalid value for parameter 'serial'")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -87,7 +87,7 @@ func (a *api) followRevokedPeople(r *http.Request, before *state.State) *wire.Pe
 	if err != nil {
 		return nil // the nodes apply a committed revocation even without the job
 	}
-	plan := wire.GrantsPlan{Warnings: directops.WarnOfRevokedPeople(before, after)}
+	plan := wire.GrantsPlan{Warnings: ops.WarnOfRevokedPeople(before, after)}
 	if len(plan.Warnings) == 0 {
 		return nil
 	}

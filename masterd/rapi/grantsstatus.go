@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -33,17 +33,17 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := directops.FindNodes(s, r.URL.Query()["node"])
+	nodes, err := ops.FindNodes(s, r.URL.Query()["node"])
 	if err != nil {
 		return nil, err
 	}
 
-	scopes := directops.DescribeWithheldScopes(s, nodes)
+	scopes := ops.DescribeWithheldScopes(s, nodes)
 	// Skip offline nodes, which receive no grants.
 	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Flags.Offline })
 
 	withheld := map[string][]string{}
-	for _, p := range directops.PlanUnconfirmed(s, a.now()).Nodes {
+	for _, p := range ops.PlanUnconfirmed(s, a.now()).Nodes {
 		withheld[p.Node] = slices.Concat(p.Added, p.Changed)
 	}
 
@@ -53,7 +53,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	var background task.Fanout
 	background.Go(func() { out.Authorities, err = a.describeAuthorities(r.Context(), s) })
 
-	task.ForEach(nodes, directops.MaxAsked, func(i int, n *state.Node) {
+	task.ForEach(nodes, ops.MaxAsked, func(i int, n *state.Node) {
 		out.Nodes[i] = askGrants(r.Context(), a.b, s, n, a.now())
 		out.Nodes[i].Withheld = append([]string{}, withheld[string(n.Name)]...)
 	})
@@ -134,7 +134,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 			g.Problem = health.WithheldUntilPromotion + "; if you trust the machine: gnt-node promote " + string(n.Name)
 		}
 		if f.Missing && f.Item.LacksValue() {
-			g.Problem = "it has no value yet: " + directops.FormatSetCommand(f.Item.Secret, f.Item.File)
+			g.Problem = "it has no value yet: " + ops.FormatSetCommand(f.Item.Secret, f.Item.File)
 		}
 		out = append(out, addUnit(g, s, restarts.Service{Node: n, Item: f.Item, Report: report}))
 	}

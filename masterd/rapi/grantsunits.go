@@ -3,8 +3,7 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -21,7 +20,7 @@ func (a *api) allowRestart(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, out, err := directops.PlanRestart(r.Context(), a.b.ReportUnits, s, body.Unit, a.now())
+	c, out, err := ops.PlanRestart(r.Context(), a.b.ReportUnits, s, body.Unit, a.now())
 	if err == nil && len(out.Nodes) > 0 && !body.DryRun && !hasFlag(r, flagDryRun) {
 		err = a.commitCommand(r, c)
 	}

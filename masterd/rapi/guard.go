@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
 

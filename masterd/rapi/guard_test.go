@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -17,8 +17,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/openapitest"
 	"rolekey/masterd/rapi/wire"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

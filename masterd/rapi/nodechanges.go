@@ -7,7 +7,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/ui"
 )
 
@@ -18,13 +18,13 @@ type api struct {
 	b     Backend
 	now   func() time.Time
 	list  nodeList
-	proof directops.ProofKey
+	proof ops.ProofKey
 	crls  publicLists
 }
 
 // New returns the API's handler for masterd's root-only socket.
 func New(b Backend, now func() time.Time) http.Handler {
-	a := &api{b: b, now: now, proof: directops.NewProofKey()}
+	a := &api{b: b, now: now, proof: ops.NewProofKey()}
 	return buildRouter(a, a.identifyRootOrSync, func(audit.Event) {})
 }
 
@@ -32,7 +32,7 @@ func New(b Backend, now func() time.Time) http.Handler {
 // each request. It calls record with an audit event for each request that was refused, failed, or may
 // have changed something.
 func NewRemote(b Backend, now func() time.Time, identify func(*http.Request) (Caller, error), record func(audit.Event)) http.Handler {
-	return buildRouter(&api{b: b, now: now, proof: directops.NewProofKey()}, identify, record)
+	return buildRouter(&api{b: b, now: now, proof: ops.NewProofKey()}, identify, record)
 }
 
 func buildRouter(a *api, identify func(*http.Request) (Caller, error), record func(audit.Event)) http.Handler {

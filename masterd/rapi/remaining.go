@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -66,7 +66,7 @@ func (a *api) dismissRemaining(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, chosen, err := directops.PlanDismissal(s, list, body.IDs)
+	c, chosen, err := ops.PlanDismissal(s, list, body.IDs)
 	if err == nil && c.Body() != nil {
 		err = a.commitCommand(r, c)
 	}

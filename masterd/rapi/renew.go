@@ -3,8 +3,7 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -49,7 +48,7 @@ func (a *api) setRAPICertificate(r *http.Request) (any, error) {
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
-	c, err := directops.PlanRAPICertificate(body, a.now())
+	c, err := ops.PlanRAPICertificate(body, a.now())
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +62,7 @@ func (a *api) setRAPICertificate(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	known := directops.DescribeNewlyKnown(s, next)
+	known := ops.DescribeNewlyKnown(s, next)
 	if err := a.commitCommand(r, c); err != nil || len(known) == 0 {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 )
 
 // route binds an HTTP method and path to a handler. op holds the requirements for calling it. For a

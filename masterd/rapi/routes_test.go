@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 )

@@ -4,8 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -57,7 +56,7 @@ func (a *api) confirmSuspended(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, err := directops.ResolveHolder(s, body.Name)
+	c, err := ops.ResolveHolder(s, body.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -11,8 +11,7 @@ import (
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -59,7 +58,7 @@ func (a *api) setUser(r *http.Request) (any, error) {
 		return nil, badRequest(err.Error())
 	}
 
-	c, err := directops.PlanUser(s, name, body, getCaller(r).Person)
+	c, err := ops.PlanUser(s, name, body, getCaller(r).Person)
 	if err != nil {
 		return nil, err
 	}

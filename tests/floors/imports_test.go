@@ -37,7 +37,7 @@ func TestCheckImport(t *testing.T) {
 		{"masterd/state", "masterd/consensus", false, "state is below storage"},
 		{"masterd/recovery", "masterd", false, "storage is below daemon"},
 		{"masterd/rapi/wire", "masterd/state", false, "formats is below state"},
-		{"masterd/rapi", "masterd/internal/ops", false, ""},
+		{"masterd/rapi", "masterd/ops", false, ""},
 		{"masterd/rapi", "masterd/engine", false, "API is below engine"},
 		{"masterd/engine", "masterd/jobs", false, "engine is below operations"},
 		{"masterd/jobs", "masterd/leader", false, "operations is below leader"},
@@ -49,7 +49,7 @@ func TestCheckImport(t *testing.T) {
 		{"noded/upkeep", "noded/internal/extra", false, ""},
 		{"noded/internal/extra", "noded/sshd", false, ""},
 		{"masterd/internal/extra", "internal/safetext", false, ""},
-		{"masterd/internal/ops/extra", "masterd/engine", false, ""},
+		{"masterd/ops/extra", "masterd/engine", false, ""},
 		{"masterd/internal/opsextra", "masterd/engine", false, "logic is below engine"},
 		{"noded/internal/extra", "noded", false, "below daemon"},
 

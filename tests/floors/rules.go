@@ -62,7 +62,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "operations",
-			packages: []string{"masterd/jobs", "masterd/internal/ops/..."},
+			packages: []string{"masterd/jobs", "masterd/ops/..."},
 			why:      "an operation reaches the cluster through the engine",
 		},
 		{
@@ -73,8 +73,8 @@ var layers = map[string][]layer{
 		{
 			name: "API",
 			packages: []string{
-				"masterd/rapi/...", "masterd", "masterd/ui", "masterd/internal/ops",
-				"masterd/internal/ops/directops",
+				"masterd/rapi/...", "masterd", "masterd/ui", "masterd/ops",
+				"masterd/ops",
 			},
 			why: "the API checks requests and stores jobs, and does not run them",
 		},

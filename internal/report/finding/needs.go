@@ -44,7 +44,7 @@ type rule struct {
 //
 // A rule does not look at the values of options. The remote API accepts a few calls of "gnt-cluster
 // modify", for example, but only root on the master can be sure of success. The rules only describe
-// the remote API; package masterd/internal/ops decides what it accepts.
+// the remote API; package masterd/ops decides what it accepts.
 var rules = []rule{
 	{"gnt-cluster master-failover", []string{"--to"}, NeedHandover},
 

@@ -74,8 +74,8 @@ var mentions = []string{
 	"tools/internal/cli/nodes/add.go printAdmission",
 
 	// These repeat the user's own command, and say where it is accepted.
-	"masterd/internal/ops/admissions.go checkRemoteAdmission",
-	"masterd/internal/ops/direct.go",
+	"masterd/ops/admissions.go checkRemoteAdmission",
+	"masterd/ops/direct.go",
 
 	// These return a bare command, for JSON or for callers that add the condition.
 	"internal/report/textform/offline.go FormatGanetiOfflineCommand",

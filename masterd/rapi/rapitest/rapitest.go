@@ -24,7 +24,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

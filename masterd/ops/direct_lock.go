@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"crypto/hmac"
@@ -12,7 +12,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -80,26 +79,26 @@ func (k ProofKey) MakeProof(s *state.State, now time.Time) wire.LockProof {
 	return out
 }
 
-// PlanLock validates req and returns the request for the ops.ClusterLock job. Switching autolock on
+// PlanLock validates req and returns the request for the ClusterLock job. Switching autolock on
 // requires a valid code from MakeProof, which a dry run may omit. The code is not stored in the job.
-func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now time.Time) (ops.LockRequest, error) {
+func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now time.Time) (LockRequest, error) {
 	switch {
 	case (req.On == nil) == (req.Shared == ""):
-		return ops.LockRequest{}, ops.RefuseInput("Please say whether to lock, or give an unlock key")
+		return LockRequest{}, RefuseInput("Please say whether to lock, or give an unlock key")
 	case req.On == nil:
 		key, err := recipients.Accept(req.Shared, now)
 		if err != nil {
-			return ops.LockRequest{}, ops.RefuseInput("The unlock key cannot be used: %v", err)
+			return LockRequest{}, RefuseInput("The unlock key cannot be used: %v", err)
 		}
 		if len(s.FindRevokedLogins(key.Fingerprint)) > 0 {
-			return ops.LockRequest{}, ops.RefuseInput("The key %s is revoked as a login, so it cannot be the unlock key", key.Fingerprint)
+			return LockRequest{}, RefuseInput("The key %s is revoked as a login, so it cannot be the unlock key", key.Fingerprint)
 		}
-		return ops.LockRequest{Shared: &key.Text}, nil
+		return LockRequest{Shared: &key.Text}, nil
 	case *req.On && !s.Lock.On && (req.Proof != "" || !dryRun) && !k.checkCode(req.Proof, s.Recipients(), now):
-		return ops.LockRequest{}, cluster.Errorf(cluster.CodeConflict,
+		return LockRequest{}, cluster.Errorf(cluster.CodeConflict,
 			"the code proves no recipient key: it is wrong, older than %d minutes, "+
 				"from another master, or a recipient key was changed since", proofLifetimeMinutes).
 			WithHint("run the command again without --proof, for another message")
 	}
-	return ops.LockRequest{On: req.On}, nil
+	return LockRequest{On: req.On}, nil
 }

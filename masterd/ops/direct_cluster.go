@@ -1,19 +1,18 @@
-package directops
+package ops
 
 import (
 	"slices"
 	"time"
 
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
 
 // PlanAdmission returns the specification of the join token for req: which node may join, and with
-// which options. req must have passed the checks of ops.AdmissionCreate.
+// which options. req must have passed the checks of AdmissionCreate.
 func PlanAdmission(s *state.State, req wire.Admit) pki.RecordSpec {
-	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, Wishes: ops.ReadWishes(req)}
+	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, Wishes: ReadWishes(req)}
 	spec.Tags = slices.Compact(slices.Sorted(slices.Values(req.Tags)))
 	if req.Readd {
 		spec.Node = s.NodeByName(req.Name).UUID

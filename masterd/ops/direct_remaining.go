@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"cmp"
@@ -10,7 +10,6 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/machines"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
 
@@ -48,17 +47,17 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 //
 // Each ID identifies either an entry, or something that causes entries, such as a session or an
 // account. IDs that are already dismissed are skipped. If all IDs are skipped, the command is zero.
-func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
+func PlanDismissal(s *state.State, list remaining.List, ids []string) (Command, remaining.List, error) {
 	var change state.RemainingDismiss
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		id, err := resolveMachine(s, id)
 		if err != nil {
-			return ops.Command{}, nil, err
+			return Command{}, nil, err
 		}
 
 		stored, err := resolveDismissal(s, list, id)
 		if err != nil {
-			return ops.Command{}, nil, err
+			return Command{}, nil, err
 		}
 		change.IDs = append(change.IDs, stored...)
 	}
@@ -77,9 +76,9 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 	}
 
 	if len(change.IDs) == 0 {
-		return ops.Command{}, chosen, nil
+		return Command{}, chosen, nil
 	}
-	return ops.RemainingDismiss.MakeCommand(change), chosen, nil
+	return RemainingDismiss.MakeCommand(change), chosen, nil
 }
 
 // describeCauses returns a detail text for e that covers only the causes for which isDismissed returns

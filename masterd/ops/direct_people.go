@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"crypto/rand"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -19,12 +18,12 @@ import (
 // PlanPersonCertificate issues a certificate for the key in csr. It returns the command that records
 // the certificate, and the response for the caller. The response must not be sent until the command is
 // committed, because the commit checks the person's entitlement again.
-func PlanPersonCertificate(e *state.Entitlement, csr pki.CSR, now time.Time) (ops.Command, wire.PersonCertificate, error) {
+func PlanPersonCertificate(e *state.Entitlement, csr pki.CSR, now time.Time) (Command, wire.PersonCertificate, error) {
 	record, der, err := signForPerson(e, csr, now)
 	if err != nil {
-		return ops.Command{}, wire.PersonCertificate{}, err
+		return Command{}, wire.PersonCertificate{}, err
 	}
-	return ops.PersonCertIssue.MakeCommand(state.PersonIssue{Certificate: record}), wire.PersonCertificate{
+	return PersonCertIssue.MakeCommand(state.PersonIssue{Certificate: record}), wire.PersonCertificate{
 		Person:      record.Person,
 		Grant:       record.Grant,
 		Serial:      record.Serial.String(),

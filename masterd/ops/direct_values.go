@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
 
@@ -16,7 +15,7 @@ import (
 func PlanValue(s *state.State, kind, name string, value []byte) (GrantsChange, error) {
 	switch size := len(value); {
 	case size == 0:
-		return GrantsChange{}, ops.RefuseInput("The %s is empty", kind)
+		return GrantsChange{}, RefuseInput("The %s is empty", kind)
 	case size > grants.MaxValue:
 		return GrantsChange{}, cluster.Errorf(cluster.CodeTooLarge, "the %s has %d bytes, the limit is %d", kind, size, grants.MaxValue)
 	}
@@ -25,7 +24,7 @@ func PlanValue(s *state.State, kind, name string, value []byte) (GrantsChange, e
 	content := make([]byte, grants.SaltSize, grants.SaltSize+len(value))
 	_, _ = rand.Read(content) // never fails
 	change := state.GrantValueChange{Kind: kind, Name: name, Content: cluster.NewSecret(append(content, value...))}
-	return GrantsChange{Command: ops.GrantValueSet.MakeCommand(change), Made: made}, nil
+	return GrantsChange{Command: GrantValueSet.MakeCommand(change), Made: made}, nil
 }
 
 // PlanValueRemoval returns the change that removes a secret or file. It fails if a grant still uses the
@@ -38,7 +37,7 @@ func PlanValueRemoval(s *state.State, kind, name string) (GrantsChange, error) {
 		return GrantsChange{}, cluster.Errorf(cluster.CodeConflict, "the %s %s is in use by these grants: %s", kind, name, strings.Join(users, ", ")).
 			WithHint("first remove them with gnt-cluster grants edit, or give them another %s", kind)
 	}
-	return GrantsChange{Command: ops.GrantValueRemove.MakeCommand(state.GrantValueChange{Kind: kind, Name: name})}, nil
+	return GrantsChange{Command: GrantValueRemove.MakeCommand(state.GrantValueChange{Kind: kind, Name: name})}, nil
 }
 
 // CheckValueName returns an error unless a secret or file can have this name.

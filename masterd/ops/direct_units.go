@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -27,13 +26,13 @@ type AskUnits func(ctx context.Context, node cluster.NodeID, units string) (rpc.
 // PlanRestart returns the command that lets the pending restarts of unit proceed despite nodes on which
 // the unit is down or in an unknown state. It also returns the response for the caller. If the response
 // lists no node, there is nothing to commit.
-func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (ops.Command, wire.AllowedRestarts, error) {
+func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (Command, wire.AllowedRestarts, error) {
 	found, err := surveyUnit(ctx, askUnits, s, restarts.QualifyUnit(unit), now)
 	if err != nil {
-		return ops.Command{}, wire.AllowedRestarts{}, err
+		return Command{}, wire.AllowedRestarts{}, err
 	}
 	change := state.RestartOverrideChange{Unit: found.Unit, Override: found.PlanOverride()}
-	return ops.RestartAllow.MakeCommand(change), describeOverride(found, change.Override), nil
+	return RestartAllow.MakeCommand(change), describeOverride(found, change.Override), nil
 }
 
 // surveyUnit collects the status of unit from the nodes that have it. It returns an error if no grant

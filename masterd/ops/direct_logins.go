@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/input/pemfile"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/internal/losses"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -21,7 +20,7 @@ import (
 func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSet, until, now time.Time) (change state.RAPIAdminChange, der []byte, err error) {
 	csr, err := pki.ParseCSR(req.CSR)
 	if err != nil {
-		return change, nil, ops.RefuseInput("The certificate request cannot be used: %v", err)
+		return change, nil, RefuseInput("The certificate request cannot be used: %v", err)
 	}
 	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
 	if err != nil {
@@ -33,7 +32,7 @@ func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSe
 		life = min(life, until.Sub(now))
 	}
 	if der, err = ca.IssueAdmin(name, csr.PublicKey, now, life); err != nil {
-		return change, nil, ops.RefuseInput("%v", err)
+		return change, nil, RefuseInput("%v", err)
 	}
 
 	cert, err := pki.ParseCertDER(der)
@@ -45,7 +44,7 @@ func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSe
 
 // PlanAdminCertificate issues a remote API certificate that replaces the named person's previous one.
 // It returns the command to commit and the response for the caller.
-func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet, now time.Time) (c ops.Command, out wire.AdministratorCert, err error) {
+func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet, now time.Time) (c Command, out wire.AdministratorCert, err error) {
 	if err := s.CheckNewAdminName(name); err != nil {
 		return c, out, err
 	}
@@ -63,26 +62,26 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 	}
 
 	issued := wire.Administrator{Name: name, Permission: change.Permission, Digest: change.Digest, NotAfter: change.NotAfter, Changed: now.UTC()}
-	return ops.AdminCertIssue.MakeCommand(change), wire.AdministratorCert{Administrator: issued, Certificate: der, CA: s.CA.Cert}, nil
+	return AdminCertIssue.MakeCommand(change), wire.AdministratorCert{Administrator: issued, Certificate: der, CA: s.CA.Cert}, nil
 }
 
 // CheckAdminRemoval returns an error if the removal of a person would be refused. It runs before the
 // job is submitted, so that a caller who waits for the commit gets the error code directly instead of a
 // failed job.
-func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
+func CheckAdminRemoval(s *state.State, req AdminRequest, now time.Time) error {
 	after := losses.PreviewPerson(s, req.Name, nil, now)
 	if last := losses.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}
-	_, err := ops.SimulateCommand(losses.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
+	_, err := SimulateCommand(losses.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
 	return err
 }
 
 // PlanUser returns the command that creates or updates a user of the remote API. If req.Hash is empty,
 // the user must exist and keeps the current password. person is who requests the change, or "" if that
 // is not known.
-func PlanUser(s *state.State, name string, req wire.UserSet, person string) (ops.Command, error) {
+func PlanUser(s *state.State, name string, req wire.UserSet, person string) (Command, error) {
 	change := state.RAPIUserChange{Name: name, Permission: req.Permission, Hash: cluster.NewSecret(req.Hash)}
 	if s.FeatureLevel >= state.LevelHoldings {
 		change.SetBy = person
@@ -90,23 +89,23 @@ func PlanUser(s *state.State, name string, req wire.UserSet, person string) (ops
 
 	switch u := s.RAPI.User(name); {
 	case len(req.Hash) == 0 && u == nil:
-		return ops.Command{}, cluster.Errorf(cluster.CodeNotFound, "there is no user %.64s of the remote API", name)
+		return Command{}, cluster.Errorf(cluster.CodeNotFound, "there is no user %.64s of the remote API", name)
 	case len(req.Hash) == 0:
 		change.Hash = u.Hash
 	case u != nil && len(req.Password) > 0 && rapiusers.IsSamePassword(u.Hash, change.Hash, name, req.Password):
 		change.Hash = u.Hash // the state recognizes an unchanged password by its hash
 	}
-	return ops.UserSet.MakeCommand(change), nil
+	return UserSet.MakeCommand(change), nil
 }
 
 // PlanRAPICertificate validates a user-supplied server certificate for the remote API, and returns the
 // command that installs it.
-func PlanRAPICertificate(req wire.RAPICertificate, now time.Time) (ops.Command, error) {
+func PlanRAPICertificate(req wire.RAPICertificate, now time.Time) (Command, error) {
 	pair, err := parseWebPair(req, now)
 	if err != nil {
-		return ops.Command{}, ops.RefuseInput("The certificate cannot be used: %v", err)
+		return Command{}, RefuseInput("The certificate cannot be used: %v", err)
 	}
-	return ops.RAPICertSet.MakeCommand(state.RAPICertChange{Cert: pair.Chain, Key: pair.Key}), nil
+	return RAPICertSet.MakeCommand(state.RAPICertChange{Cert: pair.Chain, Key: pair.Key}), nil
 }
 
 func parseWebPair(req wire.RAPICertificate, now time.Time) (*pki.WebPair, error) {

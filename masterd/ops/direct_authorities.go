@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"fmt"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
 
@@ -28,7 +27,7 @@ func keepDroppedAuthorities(s *state.State, c state.GrantsChange, now time.Time)
 		keeping.Config.Renew[name] = grants.RenewManual
 	}
 
-	if _, err := ops.GrantsApply.MakeCommand(keeping).Simulate(s, now); err != nil {
+	if _, err := GrantsApply.MakeCommand(keeping).Simulate(s, now); err != nil {
 		return c
 	}
 	return keeping

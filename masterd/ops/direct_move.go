@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"fmt"
@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -17,7 +16,7 @@ import (
 // GrantsChange is a planned change to the grants, secrets or files that nodes receive for their
 // services.
 type GrantsChange struct {
-	ops.Command
+	Command
 	DryRun bool
 	Made   bool // the state already contains the change
 }
@@ -95,11 +94,11 @@ func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange
 	made := s.Grants != nil && s.Grants.Held.IsZero() && s.GrantsText() == req.Text && reflect.DeepEqual(c.Config, s.Grants.Config)
 	if req.Was != "" && !made {
 		if err := c.Was.UnmarshalText([]byte(req.Was)); err != nil {
-			return GrantsChange{}, ops.RefuseInput("Invalid value for was: want the SHA-256 of the text in hex digits")
+			return GrantsChange{}, RefuseInput("Invalid value for was: want the SHA-256 of the text in hex digits")
 		}
 	}
 
-	return GrantsChange{Command: ops.GrantsApply.MakeCommand(c), DryRun: req.DryRun, Made: made}, nil
+	return GrantsChange{Command: GrantsApply.MakeCommand(c), DryRun: req.DryRun, Made: made}, nil
 }
 
 // parseGrants parses the text of a grants file, and expands the node references in it to full node
@@ -164,14 +163,14 @@ func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, err
 		return GrantsChange{}, err
 	}
 	ids := listUnconfirmed(s, nodes)
-	return GrantsChange{Command: ops.GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}), DryRun: req.DryRun, Made: len(ids) == 0}, nil
+	return GrantsChange{Command: GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}), DryRun: req.DryRun, Made: len(ids) == 0}, nil
 }
 
 // PlanRenewal returns the change that makes the nodes replace their certificates for the grant
 // req.Grant.
 func PlanRenewal(s *state.State, req wire.GrantRenew) GrantsChange {
 	order := state.GrantRenewal{Grant: req.Grant, Number: s.Grants.CountRenewals(req.Grant) + 1}
-	return GrantsChange{Command: ops.GrantRenew.MakeCommand(order), DryRun: req.DryRun}
+	return GrantsChange{Command: GrantRenew.MakeCommand(order), DryRun: req.DryRun}
 }
 
 // FindNodes returns the nodes that refs refer to, without duplicates, or all nodes if refs is empty.
@@ -225,7 +224,7 @@ func PlanUnconfirmed(s *state.State, now time.Time) wire.GrantsPlan {
 	if len(ids) == 0 {
 		return compareGrants(s, s)
 	}
-	next, err := ops.GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}).Simulate(s, now)
+	next, err := GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}).Simulate(s, now)
 	if err != nil { // report no changes; a real confirmation will return this error
 		return compareGrants(s, s)
 	}

@@ -1,4 +1,4 @@
-package directops
+package ops
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -14,19 +13,19 @@ import (
 // PlanGanetiReport returns the command that stores a report on the Ganeti cluster. An oversized report
 // is truncated rather than refused, because otherwise one node could suppress the findings about all
 // nodes.
-func PlanGanetiReport(r wire.GanetiReport) (ops.Command, error) {
+func PlanGanetiReport(r wire.GanetiReport) (Command, error) {
 	var errs, warnings []state.GanetiFinding
 	for _, f := range r.Findings {
 		switch {
 		case !slices.Contains(wire.GanetiCodes, f.Code) || f.Text == "":
-			return ops.Command{}, ops.RefuseInput("Every finding needs a known code and a text")
+			return Command{}, RefuseInput("Every finding needs a known code and a text")
 		case f.Warning:
 			warnings = append(warnings, shortenFinding(f))
 		default:
 			errs = append(errs, shortenFinding(f))
 		}
 	}
-	return ops.GanetiReportSet.MakeCommand(state.GanetiReportChange{Findings: limitFindings(append(errs, warnings...))}), nil
+	return GanetiReportSet.MakeCommand(state.GanetiReportChange{Findings: limitFindings(append(errs, warnings...))}), nil
 }
 
 const showAllFindings = "on Ganeti's master: rolekey ganeti status"
