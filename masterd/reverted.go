@@ -9,8 +9,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/peers"
+	"rolekey/masterd/redact"
 )
 
 // A voter whose disk was reverted to an older state, such as a VM snapshot, could vote twice in one

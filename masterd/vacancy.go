@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/redact"
 	"rolekey/rpc"
 )
 

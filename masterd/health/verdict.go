@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/redact"
 )
 
 const codeExpired finding.Code = "service-certificates-expired"

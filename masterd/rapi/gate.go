@@ -11,8 +11,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/redact"
 	"rolekey/rpc"
 )
 

@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/redact"
 	"rolekey/masterd/state"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/redact"
 )
 
 // checkJobCanRun returns an error if the cluster cannot run jobs. The caller should then stop waiting

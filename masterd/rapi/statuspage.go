@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/redact"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
 	"rolekey/rpc"

@@ -11,10 +11,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/redact"
 	"rolekey/masterd/state"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/redact"
 )
 
 func TestGapNamesItsFileToAdministratorsOnly(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/redact"
 )
 
 // Code is the finding code for a cluster that has stopped committing changes.
