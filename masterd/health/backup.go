@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
-	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
 
@@ -152,7 +152,7 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 // be encrypted by default. A cluster that never had such a key, or whose last one was no revoked login,
 // gets no warning.
 func WarnOfNoRecipient(s *state.State, now time.Time) finding.List {
-	if !hasLostRecipientAsLogin(s) || losses.CanBackUp(s, now) {
+	if !hasLostRecipientAsLogin(s) || roles.CanBackUp(s, now) {
 		return nil
 	}
 

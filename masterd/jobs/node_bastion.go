@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -26,7 +25,7 @@ func planRemoval(s *state.State, op ops.NodeRemoveRequest, now time.Time) (roles
 	if err != nil {
 		return p, err
 	}
-	lost := losses.CompareAccess(s, losses.PreviewNode(s, p.Node, nil), now)
+	lost := roles.CompareAccess(s, roles.PreviewNode(s, p.Node, nil), now)
 	if lost.LastLogin && !op.Force {
 		return roles.Plan{}, refuseLastBastion(p)
 	}
@@ -54,7 +53,7 @@ func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	s := r.State()
 	moved := *n
 	moved.Addresses = addrs
-	lost := losses.CompareAccess(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
+	lost := roles.CompareAccess(s, roles.PreviewNode(s, n.UUID, &moved), r.Now())
 	for _, a := range s.Admins {
 		if lost.SumTaken(a.Name) != 0 {
 			r.ReportWarning("origin-moves", finding.About(finding.KindPerson, a.Name),

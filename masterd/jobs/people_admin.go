@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
@@ -41,8 +40,8 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 		return nil, err
 	}
 
-	after := losses.PreviewPerson(s, op.Name, p.Next, r.Now())
-	lost := losses.CompareAccess(s, after, r.Now())
+	after := roles.PreviewPerson(s, op.Name, p.Next, r.Now())
+	lost := roles.CompareAccess(s, after, r.Now())
 	op.former = recordFormerAccess(op.Name, p, lost)
 	r.AdjustSpread = op.former.adjustExpiry
 
@@ -96,7 +95,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 
 // announceLastKeys reports a warning if the change removes the last SSH login to the master or the last
 // recipient key, and returns the corresponding pairs for the job's result.
-func announceLastKeys(r *engine.Run, lost losses.AccessChange) (results [][2]string) {
+func announceLastKeys(r *engine.Run, lost roles.AccessChange) (results [][2]string) {
 	warnings, flags := ops.DescribeLastKeys(lost)
 	r.ReportMessages(warnings...)
 	for _, f := range flags {
@@ -256,8 +255,8 @@ type formerAccess struct {
 	planned *state.State // state after the change, simulated in a dry run; nil means the current state
 }
 
-func recordFormerAccess(name string, p roles.AdminPlan, lost losses.AccessChange) *formerAccess {
-	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&losses.LossLimits != 0}
+func recordFormerAccess(name string, p roles.AdminPlan, lost roles.AccessChange) *formerAccess {
+	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&roles.LossLimits != 0}
 	for _, k := range p.Lost {
 		f.Lost = append(f.Lost, sshkeys.Fingerprint(k))
 	}

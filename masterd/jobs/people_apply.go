@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
@@ -38,8 +37,8 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 
 	left := planTeamSteps(r, &p)
 	change := p.MakeCommand(s)
-	after := losses.PreviewPeople(s, change, r.Now())
-	left.Results = append(left.Results, announceLastKeys(r, losses.CompareAccess(s, after, r.Now()))...)
+	after := roles.PreviewPeople(s, change, r.Now())
+	left.Results = append(left.Results, announceLastKeys(r, roles.CompareAccess(s, after, r.Now()))...)
 	warnOfKeptRecipients(r, s, after, finding.GiveAdvice("make sure that the team file does not list the old key").WithCondition("then"))
 
 	undo, err := keepLastUnlockKey(ctx, r, s, after)

@@ -6,9 +6,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
 
@@ -120,7 +120,7 @@ func makeTeamSelection(request opcode.Request) *selection {
 func makeBastionSelection(s *state.State, ref string) *selection {
 	var names []string
 	for _, a := range ListBastionUsers(s, ref) {
-		if isNarrowed(s, a.Name) || !losses.HasPlace(s, a) {
+		if isNarrowed(s, a.Name) || !roles.HasPlace(s, a) {
 			names = append(names, a.Name)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/pemfile"
 	"rolekey/internal/input/rapiusers"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
@@ -69,12 +69,12 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 // job is submitted, so that a caller who waits for the commit gets the error code directly instead of a
 // failed job.
 func CheckAdminRemoval(s *state.State, req AdminRequest, now time.Time) error {
-	after := losses.PreviewPerson(s, req.Name, nil, now)
-	if last := losses.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
+	after := roles.PreviewPerson(s, req.Name, nil, now)
+	if last := roles.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}
-	_, err := SimulateCommand(losses.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
+	_, err := SimulateCommand(roles.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
 	return err
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -23,7 +22,7 @@ func previewAdmin(s *state.State, r AdminRequest, now time.Time) *state.State {
 		return s
 	}
 
-	next := losses.PreviewPerson(s, r.Name, p.Next, now)
+	next := roles.PreviewPerson(s, r.Name, p.Next, now)
 	next.RAPI.Admins = slices.Clone(next.RAPI.Admins)
 	if c := next.RAPI.AdminNamed(r.Name); c != nil && r.Certificate != nil {
 		c.Permission = r.Certificate.Permission
@@ -44,12 +43,12 @@ func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.S
 	if moved.Addresses, err = r.ResolveAddresses(n); err != nil {
 		return s
 	}
-	return losses.PreviewNode(s, n.UUID, &moved)
+	return roles.PreviewNode(s, n.UUID, &moved)
 }
 
 // DescribeLastKeys returns the warnings and result flags for a job whose change c removes the last SSH
 // login to the master or the last recipient key. Both are empty for other changes.
-func DescribeLastKeys(c losses.AccessChange) (warnings []roles.Message, results []roles.Flag) {
+func DescribeLastKeys(c roles.AccessChange) (warnings []roles.Message, results []roles.Flag) {
 	add := func(result string, code finding.Code, text string, remedy finding.Remedy) {
 		f := finding.Finding{Code: code, Text: text, Advisory: true, Remedies: []finding.Remedy{remedy}}
 		warnings = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f})

@@ -16,7 +16,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -139,7 +138,7 @@ type Job[R any] struct {
 	// beyond Info.Needs.
 	Raise func(R) Needs
 
-	// Preview returns the state that req would produce, so that losses.CompareAccess can determine whether a
+	// Preview returns the state that req would produce, so that roles.CompareAccess can determine whether a
 	// person loses access. It returns s if req would be refused. Preview is nil if a loss of access is
 	// always evident from the request alone.
 	Preview func(s *state.State, req R, now time.Time) *state.State
@@ -215,7 +214,7 @@ func (j *Job[R]) EncodeFor(s *state.State, req R, o opcode.Options, now time.Tim
 	if err != nil || j.Preview == nil || j.IsRevocation(op.Body) {
 		return op, err
 	}
-	o.Revokes = losses.CompareAccess(s, j.Preview(s, req, now), now).Revokes()
+	o.Revokes = roles.CompareAccess(s, j.Preview(s, req, now), now).Revokes()
 	return j.Encode(req, o)
 }
 

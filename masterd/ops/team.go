@@ -8,7 +8,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
@@ -89,7 +88,7 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 	}
 
 	if assumed != s { // no job follows, so add the warnings about keys that the job would report
-		for _, f := range WarnOfKeptRecipients(s, losses.PreviewPeople(assumed, p.MakeCommand(s), now)) {
+		for _, f := range WarnOfKeptRecipients(s, roles.PreviewPeople(assumed, p.MakeCommand(s), now)) {
 			out.Warnings = append(out.Warnings, f.Subjects[0].Name+": "+f.Text+": "+f.Subjects[0].Detail)
 		}
 		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, "+
@@ -116,7 +115,7 @@ const teamReserve = 64 << 10
 // checkTeamCommand returns an error if the state would refuse the given change, or if the change is too
 // large for one raft entry.
 func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
-	s = losses.AssumeStandIn(s, losses.PreviewPeople(s, change, now))
+	s = roles.AssumeStandIn(s, roles.PreviewPeople(s, change, now))
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
 	encoded, _ := state.EncodeCommand(c) // Propose has already checked the encoding
 	if len(encoded) > state.MaxCommand-teamReserve || (cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rolekey/internal/input/teamfile"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -26,7 +25,7 @@ type TeamPlan struct {
 	People   []MemberPlan // the people whose access changes, sorted by name
 	Messages []Message
 
-	lost losses.AccessChange
+	lost AccessChange
 }
 
 // MemberPlan describes how one person's access changes as part of a TeamPlan.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"rolekey/internal/input/teamfile"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -84,7 +83,7 @@ func (t *teamPlanner) checkResult() error {
 	}
 
 	c := t.plan.MakeCommand(t.s)
-	after := losses.PreviewPeople(t.s, c, t.now)
+	after := PreviewPeople(t.s, c, t.now)
 	if len(c.Set) > 0 {
 		if err := checkRoom(after, &c.Set[0]); err != nil {
 			return err
@@ -96,9 +95,9 @@ func (t *teamPlanner) checkResult() error {
 			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new"))
 	}
 
-	t.plan.lost = losses.CompareAccess(t.s, after, t.now)
+	t.plan.lost = CompareAccess(t.s, after, t.now)
 	if last := t.plan.lost.ListGuardedKeys(after.Lock.On); len(last) > 0 && !t.Force {
-		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
+		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return CanLogIn(after, &a, t.now) })
 		return t.placeLoss(!hasLogin,
 			refuse(WrongState, "The file takes away the last %s of the administrators without a scope",
 				strings.Join(last, " and the last ")).
@@ -114,7 +113,7 @@ func (t *teamPlanner) placeLoss(isLogin bool, err error) error {
 	for _, m := range t.plan.People {
 		hadIt := m.Old.Recipient != "" && !m.Old.Expired(t.now)
 		if isLogin {
-			hadIt = losses.CanLogIn(t.s, &m.Old, t.now)
+			hadIt = CanLogIn(t.s, &m.Old, t.now)
 		}
 
 		at := teamfile.Place{Name: m.Name}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -13,9 +12,9 @@ import (
 // after the commit use this summary.
 func (p *TeamPlan) DescribeSubject(s *state.State, m MemberPlan) opcode.Subject {
 	taken, kept := p.lost.SumTaken(m.Name), p.lost.SumKept(m.Name)
-	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: taken&losses.LossKey != 0, Narrowed: kept&losses.LossLimits != 0}
+	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: taken&LossKey != 0, Narrowed: kept&LossLimits != 0}
 	// The second condition covers a person who loses nodes and gets different keys in the same change.
-	out.LosesNodes = kept&losses.LossNodes != 0 || (m.Next != nil && len(m.Nodes.Lost) > 0)
+	out.LosesNodes = kept&LossNodes != 0 || (m.Next != nil && len(m.Nodes.Lost) > 0)
 	out.Revokes = taken|kept != 0 || out.Removed || (!m.Added && setsLimit(s, &m.Old, m.Next))
 	return out
 }

@@ -8,7 +8,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/lists"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -88,7 +87,7 @@ func parseFrom(text string) (netip.Prefix, error) {
 		return p, refuse(WrongInput, "%s is no network: want %s, or %s for one machine", p, p.Masked(), p.Addr())
 	case p.Bits() == 0:
 		return p, refuse(WrongInput, "%s is every address; leave it out", p)
-	case !losses.CanBeSource(p):
+	case !CanBeSource(p):
 		return p, refuse(WrongInput, "No connection comes from %s, so the keys would open nothing", p).
 			withHint("To allow every address, write anywhere instead").withFileHint(`To allow every address, write from = ["anywhere"]`)
 	}
@@ -98,11 +97,11 @@ func parseFrom(text string) (netip.Prefix, error) {
 // originNotices returns a warning for each person whose allowed login sources include n, a node that is
 // about to be removed.
 func originNotices(s *state.State, n *state.Node) (out []Message) {
-	after := losses.PreviewNode(s, n.UUID, nil)
+	after := PreviewNode(s, n.UUID, nil)
 	for _, a := range s.Admins {
 		switch {
 		case !slices.Contains(a.FromNodes, n.UUID):
-		case !losses.HasPlace(after, &a):
+		case !HasPlace(after, &a):
 			out = append(out, warnOfPerson("last-origin-lost", a.Name, "can log in only from node "+string(n.Name)+", and so loses all SSH access",
 				adviseModify("to allow other places", a.Name, "--from PLACE")))
 		default:

@@ -11,7 +11,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
@@ -154,7 +153,7 @@ func (p *AdminPlan) warnOfExpiry(s *state.State, now time.Time) {
 
 	for _, a := range s.Admins {
 		switch {
-		case a.Name == p.Next.Name || !losses.CanLogIn(s, &a, now):
+		case a.Name == p.Next.Name || !CanLogIn(s, &a, now):
 		case a.Until.IsZero():
 			return
 		case a.Until.After(last):
@@ -291,7 +290,7 @@ func (r AdminRequest) changeRecipient(a *state.Admin, now time.Time) error {
 // autolock, it also refuses to remove the last recipient key, unless that key stays for unlocking because
 // it is revoked as a login. next is the person's new record, or nil if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
-	after := losses.PreviewPerson(s, r.Name, next, now)
+	after := PreviewPerson(s, r.Name, next, now)
 	if s.Lock.On && len(after.Recipients()) == 0 { // Force is ignored here, because the state would reject the change
 		hint := "First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY"
 		if old := s.Admin(r.Name); old != nil && len(old.SSH) > 0 && next == nil {
@@ -303,7 +302,7 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	if r.Force {
 		return nil
 	}
-	kinds := strings.Join(losses.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On), " and the last ")
+	kinds := strings.Join(CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On), " and the last ")
 	if kinds == "" {
 		return nil
 	}

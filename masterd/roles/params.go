@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -108,7 +107,7 @@ func checkMinRSABits(s *state.State, least int) error {
 // ListReachWarnings warns if the given new parameters disable SSH access between nodes while no
 // administrator can log in to all nodes.
 func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Message {
-	if losses.CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
+	if CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
 		return nil
 	}
 	return []Message{makeWarning("no-login", nil, "No administrator can log in to all nodes, so only keys that Rolekey does not manage will open them",

@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -43,7 +43,7 @@ func (c *check) checkPeople(keys *strayKeys) {
 // master. The finding is an error if some administrator has SSH keys that are meant for all nodes.
 // Otherwise it is a notice, because the site may use keys that Rolekey does not manage.
 func (c *check) checkMasterLogin() {
-	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.readExpiryClock()) {
+	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || roles.CanAnybodyLogIn(c.s, c.readExpiryClock()) {
 		return
 	}
 	const text = "no administrator can log in to the master: "
@@ -153,7 +153,7 @@ func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
 		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.readExpiryClock()) })
 	}
-	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return losses.CanLogIn(c.s, &a, p.Until) }) {
+	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return roles.CanLogIn(c.s, &a, p.Until) }) {
 		kinds = append(kinds, "SSH access")
 	}
 	if p.Recipient != "" && c.s.Lock.Shared == "" && !others(func(a state.Admin) bool { return a.Recipient != "" }) {
@@ -176,7 +176,7 @@ func (c *check) checkOrigins(p *state.Admin) {
 	}
 
 	text := "may log in from a node that is not in the cluster any more: " + joinNames(gone)
-	if !losses.HasPlace(c.s, p) {
+	if !roles.HasPlace(c.s, p) {
 		text += "; there is no other place, so the SSH keys open nothing"
 	}
 	c.reportPerson("WARNING", p.Name, text).setRemedies(RepairNone,

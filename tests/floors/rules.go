@@ -214,7 +214,7 @@ var pure = map[string]string{
 	"masterd/query":             "a filter maps a row to yes or no",
 	"masterd/access":            "the list of remaining access follows from state, reports and time",
 	"masterd/health":            "every surface shows the same assessment",
-	"masterd/internal/losses":   "what people lose follows from two states and the time",
+	"masterd/roles":             "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",

@@ -1,7 +1,8 @@
 // Package losses compares two states of the cluster to determine which access people lose, and whether
 // anyone can still log in to the master. Safety checks, the order of the job queue and exit codes are
 // based on this comparison rather than on the form of a request. The package does no I/O.
-package losses
+
+package roles
 
 import (
 	"slices"

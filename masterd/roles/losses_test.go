@@ -1,4 +1,4 @@
-package losses_test
+package roles_test
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients/keytest"
 	_ "rolekey/internal/testing/seeded"
-	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -113,16 +113,16 @@ func drawChange(t *rapid.T, l *statetest.Lab) (preview *state.State) {
 	id := statetest.ID(rapid.IntRange(2, 4).Draw(t, "node"))
 	switch rapid.SampledFrom([]string{"people", "people", "remove", "move"}).Draw(t, "change") {
 	case "remove":
-		preview = losses.PreviewNode(l.S, id, nil)
+		preview = roles.PreviewNode(l.S, id, nil)
 		l.Do(state.KindNodeRemove, state.NodeRemove{Node: id})
 	case "move":
 		moved := *l.S.Node(id)
 		moved.Addresses = []netip.Addr{netip.MustParseAddr("10.77.9.9")}
-		preview = losses.PreviewNode(l.S, id, &moved)
+		preview = roles.PreviewNode(l.S, id, &moved)
 		l.Do(state.KindNodeAddress, state.NodeAddress{Node: id, Addresses: moved.Addresses})
 	default:
 		c := drawPeople(t, l.S)
-		preview = losses.PreviewPeople(l.S, c, moments[0])
+		preview = roles.PreviewPeople(l.S, c, moments[0])
 		l.Do(state.KindAdmins, c)
 	}
 	return preview
@@ -136,11 +136,11 @@ func TestCompareAgreesWithTheMaps(t *testing.T) {
 		l.Do(state.KindAdmins, drawPeople(t, l.S))
 		before := l.S
 		preview := drawChange(t, l)
-		c := losses.CompareAccess(before, l.S, moments[0])
-		if planned := losses.CompareAccess(before, preview, moments[0]); fmt.Sprint(planned) != fmt.Sprint(c) {
+		c := roles.CompareAccess(before, l.S, moments[0])
+		if planned := roles.CompareAccess(before, preview, moments[0]); fmt.Sprint(planned) != fmt.Sprint(c) {
 			t.Errorf("the preview loses %+v, the change %+v", planned, c)
 		}
-		if same := losses.CompareAccess(l.S, l.S, moments[0]); same.Revokes() || len(same.ListGuardedKeys(true)) > 0 {
+		if same := roles.CompareAccess(l.S, l.S, moments[0]); same.Revokes() || len(same.ListGuardedKeys(true)) > 0 {
 			t.Errorf("no change loses %+v", same)
 		}
 		was, is := listLogins(before), listLogins(l.S)
@@ -157,10 +157,10 @@ func TestCompareAgreesWithTheMaps(t *testing.T) {
 		}
 		for _, loss := range c.Losses {
 			hadNodes := slices.ContainsFunc(before.ListOpenNodes(before.Admin(loss.Person), moments[0]), func(id cluster.NodeID) bool { return l.S.Node(id) != nil })
-			if loss.Kind&^(losses.LossKey|losses.LossOwner) != 0 && hadNodes && !refused[loss.Fingerprint] {
+			if loss.Kind&^(roles.LossKey|roles.LossOwner) != 0 && hadNodes && !refused[loss.Fingerprint] {
 				t.Errorf("%+v, but no login is refused", loss)
 			}
-			if loss.Kind != losses.LossOwner {
+			if loss.Kind != roles.LossOwner {
 				delete(refused, loss.Fingerprint)
 			}
 		}
@@ -181,17 +181,17 @@ func TestCompareOtherAccess(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(*state.Admin, *state.RAPIAdmin)
-		want   losses.LossKind
+		want   roles.LossKind
 		isLast bool
 	}{
-		"a PIN":             {setOptions(cluster.KeyOptions{NoTouchRequired: true, VerifyRequired: true}), losses.LossOptions, false},
-		"a touch":           {setOptions(cluster.KeyOptions{}), losses.LossOptions, false},
+		"a PIN":             {setOptions(cluster.KeyOptions{NoTouchRequired: true, VerifyRequired: true}), roles.LossOptions, false},
+		"a touch":           {setOptions(cluster.KeyOptions{}), roles.LossOptions, false},
 		"the same options":  {setOptions(cluster.KeyOptions{NoTouchRequired: true}), 0, false},
-		"no recipient key":  {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = "" }, losses.LossRecipient, true},
-		"a useless one":     {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = keytest.UselessAge }, losses.LossRecipient, true},
-		"an expiry":         {func(a *state.Admin, _ *state.RAPIAdmin) { a.Until = moments[1] }, losses.LossTime | losses.LossRecipient | losses.LossCertificate, false},
-		"a new certificate": {func(_ *state.Admin, c *state.RAPIAdmin) { c.Digest = cluster.DigestOf(nil) }, losses.LossCertificate, false},
-		"less permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionRead }, losses.LossPermission, false},
+		"no recipient key":  {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = "" }, roles.LossRecipient, true},
+		"a useless one":     {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = keytest.UselessAge }, roles.LossRecipient, true},
+		"an expiry":         {func(a *state.Admin, _ *state.RAPIAdmin) { a.Until = moments[1] }, roles.LossTime | roles.LossRecipient | roles.LossCertificate, false},
+		"a new certificate": {func(_ *state.Admin, c *state.RAPIAdmin) { c.Digest = cluster.DigestOf(nil) }, roles.LossCertificate, false},
+		"less permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionRead }, roles.LossPermission, false},
 		"more permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionAdmin }, 0, false},
 	} {
 		before := *newLab(t).S
@@ -201,7 +201,7 @@ func TestCompareOtherAccess(t *testing.T) {
 		after := before
 		c.change(&a, &cert)
 		after.Admins, after.RAPI.Admins = []state.Admin{a}, []state.RAPIAdmin{cert}
-		if got := losses.CompareAccess(&before, &after, moments[0]); got.SumTaken("alice") != c.want || got.LastRecipient != c.isLast || got.LastLogin {
+		if got := roles.CompareAccess(&before, &after, moments[0]); got.SumTaken("alice") != c.want || got.LastRecipient != c.isLast || got.LastLogin {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
