@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/engine"
 	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

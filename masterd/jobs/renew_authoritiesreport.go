@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 )
 

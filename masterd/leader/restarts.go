@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

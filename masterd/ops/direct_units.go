@@ -13,8 +13,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -15,9 +15,9 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

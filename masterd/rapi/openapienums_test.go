@@ -59,7 +59,7 @@ func listValues(t *testing.T, member string, goType reflect.Type) []string {
 	case "Ganeti.mode":
 		return append(listConstantsOf[cluster.GanetiMode](t), "")
 	case "GrantState.status":
-		return listConstantsBeside(t, "masterd/internal/restarts", "FilesMissing")
+		return listConstantsBeside(t, "masterd/services/restarts", "FilesMissing")
 	case "GrantValue.kind":
 		return listConstantsBeside(t, "masterd/state", "ValueSecret")
 	case "Node.isolation", "NodeDetails.isolation":

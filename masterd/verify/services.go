@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

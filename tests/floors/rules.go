@@ -217,7 +217,7 @@ var pure = map[string]string{
 	"masterd/roles":             "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
-	"masterd/internal/restarts": "a turn follows from state, reports and time",
+	"masterd/services/restarts": "a turn follows from state, reports and time",
 	"masterd/opcode":            "the state reads operations",
 }
 

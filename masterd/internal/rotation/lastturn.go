@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 )
 
 // A CA rotation waits only a limited time for the services on a demoted node. However, the master

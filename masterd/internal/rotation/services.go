@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

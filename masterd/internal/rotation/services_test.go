@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )

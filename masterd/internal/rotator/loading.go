@@ -6,8 +6,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 )
 
