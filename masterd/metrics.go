@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"

@@ -12,9 +12,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

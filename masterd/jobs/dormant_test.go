@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

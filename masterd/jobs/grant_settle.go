@@ -9,9 +9,9 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

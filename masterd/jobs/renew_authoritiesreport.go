@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/services/restarts"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap/clocks"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

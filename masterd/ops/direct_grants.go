@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

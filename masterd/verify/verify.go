@@ -28,9 +28,9 @@ import (
 	"rolekey/masterd/access"
 	"rolekey/masterd/health"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -216,7 +216,7 @@ var pure = map[string]string{
 	"masterd/health":            "every surface shows the same assessment",
 	"masterd/roles":             "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",
-	"masterd/internal/rotation": "any master must continue a rotation in the same way",
+	"masterd/services/rotation": "any master must continue a rotation in the same way",
 	"masterd/services/restarts": "a turn follows from state, reports and time",
 	"masterd/opcode":            "the state reads operations",
 }

@@ -81,7 +81,7 @@ var mentions = []string{
 	"internal/report/textform/offline.go FormatGanetiOfflineCommand",
 	"internal/report/textform/offline.go FormatOfflineCommand",
 	"masterd/health/remedies.go FormatOfflineCommand",
-	"masterd/internal/rotation/services.go judgeService",
+	"masterd/services/rotation/services.go judgeService",
 	"masterd/state/adminscope.go FormatRemedy",
 	"masterd/state/recovered.go AdviseOnReturned",
 	"masterd/state/recovered.go adviseOnPerson",

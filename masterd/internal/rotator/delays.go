@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 )
 
 // delays tracks how long the CA rotations have waited for each demoted node.

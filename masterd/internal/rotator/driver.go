@@ -12,8 +12,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

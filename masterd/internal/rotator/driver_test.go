@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

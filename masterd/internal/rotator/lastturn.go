@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 )
 
 // phaseRecord is the master's in-memory record of a service CA's current rotation phase.

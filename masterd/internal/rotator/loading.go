@@ -6,8 +6,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/services/restarts"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

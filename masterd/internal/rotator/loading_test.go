@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

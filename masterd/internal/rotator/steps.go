@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 )
 

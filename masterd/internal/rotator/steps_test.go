@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
