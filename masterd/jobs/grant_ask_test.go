@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/engine"
 	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/rotator"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"

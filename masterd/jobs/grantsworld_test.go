@@ -9,8 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/services/rotation"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki/services"

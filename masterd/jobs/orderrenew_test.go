@@ -14,8 +14,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/services/rotation"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

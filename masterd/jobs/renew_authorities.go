@@ -13,11 +13,11 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/services/rotation"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 )
 

@@ -11,11 +11,11 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/services/rotation"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/rotator"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 )
 

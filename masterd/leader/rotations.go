@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/health"
 	"rolekey/masterd/internal/callerror"
-	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/services/rotation"
+	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

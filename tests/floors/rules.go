@@ -67,7 +67,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "engine",
-			packages: []string{"masterd/engine", "masterd/internal/rotator", "masterd/verify"},
+			packages: []string{"masterd/engine", "masterd/services/rotator", "masterd/verify"},
 			why:      "the engine runs any table of operations, on any implementation of its interfaces",
 		},
 		{
