@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 )
 
@@ -15,14 +15,14 @@ const clocksLimit = 1500 * time.Millisecond
 
 // readClocks reads the voters' clocks, to find out whether they agree with the clock of the given node.
 // That node is the master, or wants to become the master.
-func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) voterclocks.ClockReadings {
+func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) stall.ClockReadings {
 	st := m.node.State()
 	held := m.keeper.View().Map
 	if !st.Founded() || held == nil || held.At().Newer(st.Head().Version) {
 		// This node's state is outdated, so its limit on clock differences may be wrong.
-		return voterclocks.ClockReadings{}
+		return stall.ClockReadings{}
 	}
-	r := voterclocks.ClockReader{Nodes: calls{m}, Self: m.self.UUID, Now: m.d.cfg.Now, State: st, Limit: clocksLimit}
+	r := stall.ClockReader{Nodes: calls{m}, Self: m.self.UUID, Now: m.d.cfg.Now, State: st, Limit: clocksLimit}
 	return r.ReadClocks(ctx, master, held.Map, st.HeadMap())
 }
 
@@ -70,7 +70,7 @@ func (m *candidate) checkSuccessorClock(ctx context.Context, to *state.Node) err
 		return cluster.Errorf(cluster.CodeConflict,
 			"Node %s cannot become master, because no majority of the voters agrees with its clock: %s; nothing was changed",
 			to.Name, s.Describe()).
-			WithHint(voterclocks.SetClockHint)
+			WithHint(stall.SetClockHint)
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/leader"
+	"rolekey/masterd/stall"
 )
 
 // office holds the leader.Leader, which does the master's work, while this node is raft's leader.
@@ -159,7 +159,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 				err = m.node.Transfer(giving, id)
 			}
 		}
-	case voterclocks.IsClockRefusal(cause) && m.office.refusals < maxRefusals:
+	case stall.IsClockRefusal(cause) && m.office.refusals < maxRefusals:
 		m.office.refusals++
 	default:
 		m.office.refusals = 0

@@ -12,9 +12,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/ops"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 )
 
@@ -133,7 +132,7 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 	check.Wait()
 
 	if err == nil && blocked != nil {
-		return 0, voterclocks.NameWaitingJob(blocked, id)
+		return 0, stall.NameWaitingJob(blocked, id)
 	}
 	return id, err
 }

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/internal/stall"
+	"rolekey/masterd/stall"
 	"rolekey/rpc"
 )
 

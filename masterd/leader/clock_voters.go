@@ -9,8 +9,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -24,7 +24,7 @@ const refusalPause = time.Second
 // clock disagrees.
 func (l *Leader) requestSignature(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	sigs, err := l.cfg.Nodes.Sign(ctx, voter, req)
-	if voterclocks.IsClockRefusal(err) {
+	if stall.IsClockRefusal(err) {
 		task.Poke(l.refused)
 	}
 	return sigs, err
@@ -49,13 +49,13 @@ func (l *Leader) watchClocks(ctx context.Context) error {
 			continue
 		}
 		if _, found := s.FindSuccessor(); found || !l.isClockAccepted(ctx) {
-			return &voterclocks.ClockError{Readings: s.Describe()}
+			return &stall.ClockError{Readings: s.Describe()}
 		}
 	}
 }
 
-func (l *Leader) readClocks(ctx context.Context, next *candmap.Map) voterclocks.ClockReadings {
-	r := voterclocks.ClockReader{Nodes: l.cfg.Nodes, Self: l.cfg.Self, Now: l.cfg.Now, State: l.cfg.Raft.State(), Limit: answerTimeout}
+func (l *Leader) readClocks(ctx context.Context, next *candmap.Map) stall.ClockReadings {
+	r := stall.ClockReader{Nodes: l.cfg.Nodes, Self: l.cfg.Self, Now: l.cfg.Now, State: l.cfg.Raft.State(), Limit: answerTimeout}
 	return r.ReadClocks(ctx, l.cfg.Self, l.getPublishedMap().Map, next)
 }
 
@@ -97,7 +97,7 @@ func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) err
 	if s := l.readClocks(ctx, next); s.IsBlocked(l.cfg.Self) {
 		return cluster.Errorf(cluster.CodeConflict,
 			"This change is not made, because no majority of the voters would agree on the time after it: %s", s.Describe()).
-			WithHint(voterclocks.RevokeDespiteClocksHint)
+			WithHint(stall.RevokeDespiteClocksHint)
 	}
 	return nil
 }

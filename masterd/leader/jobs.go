@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/stall"
 )
 
 // resumePause is the interval at which awaitCommits checks whether raft can commit again.
@@ -21,7 +21,7 @@ const resumePause = 250 * time.Millisecond
 func (l *Leader) runJobs(ctx context.Context) error {
 	for {
 		err := l.work(ctx)
-		if ctx.Err() != nil || cluster.CodeOf(err) != cluster.CodeNoQuorum || voterclocks.IsClockRefusal(err) {
+		if ctx.Err() != nil || cluster.CodeOf(err) != cluster.CodeNoQuorum || stall.IsClockRefusal(err) {
 			return err
 		}
 

@@ -16,10 +16,10 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/signer"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -156,7 +156,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	defer l.push.drainDeliveries()
 
 	err := l.runTerm(ctx)
-	if cause, ok := errors.AsType[*voterclocks.ClockError](context.Cause(ctx)); ok {
+	if cause, ok := errors.AsType[*stall.ClockError](context.Cause(ctx)); ok {
 		return cause
 	}
 	if errors.Is(context.Cause(ctx), errStalled) {

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/stall"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -13,8 +13,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -51,7 +51,7 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	// applied.
 	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) })
 	o, err := l.publishMap(ctx, result.Version, meta.RequestID, addsNewNode(body), before)
-	return result, o, voterclocks.SetOutcome(err,
+	return result, o, stall.SetOutcome(err,
 		"the change is committed, and takes effect when a majority agrees with a master's clock")
 }
 
@@ -260,7 +260,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		}
 
 		l.cfg.Log.Warn("no majority has signed the map yet", zap.Stringer("version", e.Version), zap.Error(err))
-		if voterclocks.IsClockRefusal(err) {
+		if stall.IsClockRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
 		}
 		if err := task.Pause(ctx, publishPause, nil); err != nil {

@@ -14,7 +14,7 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/voterclocks"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -117,7 +117,7 @@ func TestG7PublicationOutlastsItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newIdleReign(t, labOf(t, 1, 120))
 		r.l.publishing <- struct{}{}
-		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, &voterclocks.ClockError{})
+		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, &stall.ClockError{})
 		defer cancel()
 
 		result, _, err := r.l.Change(ctx, state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(2)}, state.Meta{Actor: "test"})

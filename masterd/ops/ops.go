@@ -16,9 +16,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 )
 

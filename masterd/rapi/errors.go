@@ -10,9 +10,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/stall"
 )
 
 // statusError is an error in the style of Ganeti's API: an HTTP status and a message.
@@ -84,7 +83,7 @@ func errorBody(err error) wire.Error {
 		body.Reason = coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
 		body.ChangesStopped = errors.As(err, new(stall.Error))
-		body.ClocksDiffer = errors.As(err, new(*voterclocks.ClockError))
+		body.ClocksDiffer = errors.As(err, new(*stall.ClockError))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		body.Code, body.Reason = http.StatusServiceUnavailable, cluster.CodeUnavailable
 		body.Message = "The master daemon is stopping, or did not answer in time"

@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 )
 
@@ -48,7 +48,7 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 func (a *api) checkLeadership(r *http.Request) error {
 	err := a.b.CheckOffice(r.Context())
 	if r.Method == http.MethodGet {
-		return voterclocks.SetOutcome(err, "")
+		return stall.SetOutcome(err, "")
 	}
 	return err
 }

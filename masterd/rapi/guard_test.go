@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -147,7 +146,7 @@ func (b checkedOffice) CheckOffice(context.Context) error { return b.err }
 
 func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 	refusal := errors.New("refused")
-	wrongClock := &voterclocks.ClockError{Readings: "an hour ahead", Outcome: "nothing has changed"}
+	wrongClock := &stall.ClockError{Readings: "an hour ahead", Outcome: "nothing has changed"}
 
 	for name, c := range map[string]struct {
 		method       string
@@ -158,7 +157,7 @@ func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 		"a write to another node":    {http.MethodPost, refusal, refusal},
 		"a read from another node":   {http.MethodGet, refusal, refusal},
 		"a write with a wrong clock": {http.MethodPost, wrongClock, wrongClock},
-		"a read with a wrong clock":  {http.MethodGet, wrongClock, &voterclocks.ClockError{Readings: wrongClock.Readings}},
+		"a read with a wrong clock":  {http.MethodGet, wrongClock, &stall.ClockError{Readings: wrongClock.Readings}},
 	} {
 		a := &api{b: checkedOffice{newGuardedWrite(state.New()), c.answer}}
 

@@ -13,11 +13,10 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/openapitest"
 	"rolekey/masterd/rapi/rapitest"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -37,7 +36,7 @@ func TestOpenAPIAllowsAnswersAboutFaults(t *testing.T) {
 	stopChanges := func(b *bench) {
 		b.Fail(nil, (&stall.Report{Master: b.Self(), Voters: "the disks are full"}).Refuse(""))
 	}
-	skewClocks := func(b *bench) { b.Fail(nil, &voterclocks.ClockError{Readings: "an hour ahead"}) }
+	skewClocks := func(b *bench) { b.Fail(nil, &stall.ClockError{Readings: "an hour ahead"}) }
 	leaveGap := func(b *bench) {
 		path := filepath.Join(b.t.TempDir(), "masterd.sock")
 		rapitest.ServeUnix(b.t, path, rapi.New(gapBackend{b.Backend}, b.Now))

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/redact"
+	"rolekey/masterd/stall"
 )
 
 // checkJobCanRun returns an error if the cluster cannot run jobs. The caller should then stop waiting
@@ -24,7 +24,7 @@ func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
 		cluster.MarkUnsure(r.Context())
-		return voterclocks.NameWaitingJob(err, job)
+		return stall.NameWaitingJob(err, job)
 	}
 	return nil
 }

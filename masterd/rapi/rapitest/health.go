@@ -9,8 +9,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/stall"
 	"rolekey/masterd/state"
 )
 

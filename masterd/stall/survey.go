@@ -5,7 +5,8 @@
 // The readings are used to explain failures, to reject requests that cannot succeed, and to choose a
 // new master. A reading never replaces a signature, so a node cannot extend its access by lying about
 // its clock.
-package voterclocks
+
+package stall
 
 import (
 	"context"

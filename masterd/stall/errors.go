@@ -1,4 +1,4 @@
-package voterclocks
+package stall
 
 import (
 	"errors"
