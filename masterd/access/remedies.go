@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -193,7 +192,7 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 		return []finding.Remedy{
 			finding.GiveAdvice("the member " +
 				string(n.Name) + " has the machine's name or address, and must not leave"),
-			adviseDismissalOf(machines.IdentifyMachine(a.State, id),
+			adviseDismissalOf(state.IdentifyMachine(a.State, id),
 				"if it is the same machine, or the former one has left the cluster or is erased"),
 		}
 	}
@@ -201,7 +200,7 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 	return []finding.Remedy{
 		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").
 			WithCondition("if that is not done yet, and root has another way to log in there"),
-		adviseDismissalOf(machines.IdentifyMachine(a.State, id),
+		adviseDismissalOf(state.IdentifyMachine(a.State, id),
 			"when that is done and its sessions have ended, or if the machine is erased"),
 	}
 }

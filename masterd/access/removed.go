@@ -6,7 +6,6 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 )
 
@@ -46,8 +45,8 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 
 // findHolder returns the machine that held the key k as a master candidate. If k is a person's key, the
 // result matches no machine.
-func findHolder(k *state.RevokedKey) machines.Installation {
-	return machines.Installation{Node: k.Node, Incarnation: k.Incarnation}
+func findHolder(k *state.RevokedKey) state.Installation {
+	return state.Installation{Node: k.Node, Incarnation: k.Incarnation}
 }
 
 // describeMachine returns a record of the remaining access on the removed machine m. Such a machine

@@ -8,7 +8,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -130,7 +129,7 @@ func TestRemovedNamesakesHaveAddresses(t *testing.T) {
 
 	for _, m := range w.S.Revocations.Machines {
 		isNamed := func(e remaining.Entry) bool {
-			return strings.Contains(e.Detail, m.Addresses[0].String()+":") && strings.Contains(e.Remedy, machines.IdentifyMachine(w.S, m.Node))
+			return strings.Contains(e.Detail, m.Addresses[0].String()+":") && strings.Contains(e.Remedy, state.IdentifyMachine(w.S, m.Node))
 		}
 		if !slices.ContainsFunc(w.list(), isNamed) {
 			t.Errorf("got %+v, want an entry with the address %s and that machine's ID", w.list(), m.Addresses[0])

@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 )
 
@@ -45,7 +44,7 @@ func (a *assessment) getSourceDismissals() sourceDismissals {
 }
 
 // identifyPlace returns the ID that a dismissal stores for the source of keys cause on one machine. machine
-// is the result of machines.Installation.OwnID, so a node that is added again is another place.
+// is the result of state.Installation.OwnID, so a node that is added again is another place.
 func identifyPlace(machine cluster.NodeID, cause string) string {
 	return makeCauseID(partPlace, machine.String(), cause)
 }
@@ -67,7 +66,7 @@ func (a *assessment) addOtherSources(out entries) {
 	bySources := map[string][]sourcePlace{}
 	for _, n := range a.State.Nodes {
 		if cause := a.findSourceID(n); cause != "" {
-			machine := machines.Installation{Node: n.UUID, Incarnation: n.Incarnation}
+			machine := state.Installation{Node: n.UUID, Incarnation: n.Incarnation}
 			bySources[cause] = append(bySources[cause], sourcePlace{n, identifyPlace(machine.OwnID(), cause)})
 		}
 	}
@@ -123,7 +122,7 @@ func (a *assessment) addKeyInSource(out entries, k *state.RevokedKey, cause stri
 // keys cause on a removed machine, while that machine was a node.
 func (a *assessment) wasSourceDismissed(machine *state.RemovedMachine, k *state.RevokedKey, cause string) bool {
 	keyID := a.identifySourceKey(k, cause)
-	return slices.ContainsFunc(machines.ListOwnMachineIDs(a.State, machine.Node), func(id cluster.NodeID) bool {
+	return slices.ContainsFunc(state.ListOwnMachineIDs(a.State, machine.Node), func(id cluster.NodeID) bool {
 		return a.getSourceDismissals().covers(keyID, identifyPlace(id, cause))
 	})
 }

@@ -4,14 +4,13 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 )
 
 // IsApplicable reports whether the members, roles and settings in s still call for the check of verify
 // that has found e. It is false if the node of e has been removed or added again.
-func IsApplicable(e lastverify.OpenFinding, s *state.State) bool {
-	if e.Node == (lastverify.VerifyMember{}) {
+func IsApplicable(e state.OpenFinding, s *state.State) bool {
+	if e.Node == (state.VerifyMember{}) {
 		return true
 	}
 	n := s.FindMember(e.Node)
@@ -21,7 +20,7 @@ func IsApplicable(e lastverify.OpenFinding, s *state.State) bool {
 
 	peer := s.FindMember(e.Peer)
 	isPeerAbsentOr := func(holds func(*state.Node) bool) bool {
-		return e.Peer == (lastverify.VerifyMember{}) || (peer != nil && holds(peer))
+		return e.Peer == (state.VerifyMember{}) || (peer != nil && holds(peer))
 	}
 
 	usesSSH, reach := s.Params.SSHSetup, s.Params.SSHReach
@@ -31,29 +30,29 @@ func IsApplicable(e lastverify.OpenFinding, s *state.State) bool {
 	isBarred := func(from *state.Node) bool { return from.Flags.MasterCandidate && !mayLogIn(from) }
 
 	switch e.Check {
-	case lastverify.CheckAddress:
+	case state.CheckAddress:
 		return s.Params.MasterAddress != nil
-	case lastverify.CheckAuthorizedKeys, lastverify.CheckUnknownKey:
+	case state.CheckAuthorizedKeys, state.CheckUnknownKey:
 		return usesSSH
-	case lastverify.CheckCandidate:
+	case state.CheckCandidate:
 		return n.Flags.MasterCandidate
-	case lastverify.CheckRootKeys:
+	case state.CheckRootKeys:
 		return e.Key == "" || hasPersonWithKey(s, e.Key)
-	case lastverify.CheckGossip:
+	case state.CheckGossip:
 		return isPeerAbsentOr(func(peer *state.Node) bool { return !peer.Flags.Offline })
-	case lastverify.CheckLock, lastverify.CheckTPM:
+	case state.CheckLock, state.CheckTPM:
 		return s.Lock.On && n.Flags.MasterCandidate
-	case lastverify.CheckServices:
+	case state.CheckServices:
 		return s.Grants != nil && (e.Key == "" || s.GrantsOf(n.UUID).Item(e.Key) != nil)
-	case lastverify.CheckConnection:
+	case state.CheckConnection:
 		return peer != nil && (peer.UUID == s.Master || (peer.Voter && n.Voter))
-	case lastverify.CheckOwnSSHD:
+	case state.CheckOwnSSHD:
 		return usesSSH && isPeerAbsentOr(isBarred)
-	case lastverify.CheckLogin:
+	case state.CheckLogin:
 		return usesSSH && slices.ContainsFunc(s.Candidates(), func(from *state.Node) bool { return from.UUID != n.UUID && mayLogIn(from) })
-	case lastverify.CheckFailedLogins:
+	case state.CheckFailedLogins:
 		return usesSSH && reach != cluster.ReachNone && isPeerAbsentOr(mayLogIn)
-	case lastverify.CheckForbiddenLogin:
+	case state.CheckForbiddenLogin:
 		return usesSSH && reach == cluster.ReachNone && isPeerAbsentOr(isBarred)
 	}
 	return true

@@ -3,7 +3,6 @@ package health
 import (
 	"slices"
 
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
@@ -15,8 +14,8 @@ var obstacles = []Condition{
 
 // listMissed returns the present names of the nodes that the verify job r could not check. It omits a
 // node that still has one of the obstacles, because the status has a finding about that node.
-func listMissed(r *lastverify.VerifyResult, h *Assessment) (names []string) {
-	// A job that ended below feature level lastverify.LevelLastVerify marks no node as missed, so consult its
+func listMissed(r *state.VerifyResult, h *Assessment) (names []string) {
+	// A job that ended below feature level state.LevelLastVerify marks no node as missed, so consult its
 	// findings, too.
 	hadObstacle := map[string]bool{}
 	for _, f := range r.Findings {
@@ -39,7 +38,7 @@ func listMissed(r *lastverify.VerifyResult, h *Assessment) (names []string) {
 
 // findMember returns the node of s that was refers to. It returns nil if that node has been removed, even
 // if it was added again.
-func findMember(s *state.State, was lastverify.VerifyNode) *state.Node {
+func findMember(s *state.State, was state.VerifyNode) *state.Node {
 	if n := s.Node(was.ID); n != nil && n.CTime.Equal(was.Added) {
 		return n
 	}

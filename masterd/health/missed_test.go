@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
@@ -28,7 +27,7 @@ func (s *site) verify(found finding.List, missed ...cluster.NodeID) {
 		Status:   state.JobSuccess,
 		OpResult: []json.RawMessage{[]byte(map[bool]string{true: "true", false: "false"}[len(found) == 0])},
 		Findings: append(finding.List{}, found...),
-		Coverage: &lastverify.VerifyCoverage{Missed: missed},
+		Coverage: &state.VerifyCoverage{Missed: missed},
 	})
 	s.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{id}})
 }
@@ -96,7 +95,7 @@ func TestHeadlineAfterVerify(t *testing.T) {
 		s := &site{Lab: statetest.New(t)}
 		s.Add(2)
 		s.Add(3)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelLastVerify})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLastVerify})
 		for _, step := range c.steps {
 			step(s)
 		}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -23,32 +22,32 @@ func TestFindingEndsWhenItsCheckDoesNotApply(t *testing.T) {
 	removeAlice := func(s *site) { s.Do(state.KindAdmin, state.AdminChange{Name: "alice"}) }
 
 	for name, c := range map[string]struct {
-		check  lastverify.VerifyCheck
+		check  state.VerifyCheck
 		peer   int
 		key    string
 		change func(*site)
 		stays  bool
 	}{
-		"keys of a demoted candidate":   {check: lastverify.CheckCandidate, change: demote},
-		"logins of a demoted candidate": {check: lastverify.CheckFailedLogins, peer: 2, change: demote},
-		"a copy on a demoted candidate": {check: lastverify.CheckKeyCopies, change: demote, stays: true},
-		"a login under ssh_reach=none":  {check: lastverify.CheckLogin, change: forbid},
-		"any key under ssh_reach=none":  {check: lastverify.CheckUnknownKey, change: forbid, stays: true},
-		"gossip with a removed peer":    {check: lastverify.CheckGossip, peer: 3, change: removeNode3},
-		"a removed witness":             {check: lastverify.CheckUnknownKey, peer: 3, change: removeNode3, stays: true},
-		"a line of a removed person":    {check: lastverify.CheckRootKeys, key: key.Fingerprint(), change: removeAlice},
+		"keys of a demoted candidate":   {check: state.CheckCandidate, change: demote},
+		"logins of a demoted candidate": {check: state.CheckFailedLogins, peer: 2, change: demote},
+		"a copy on a demoted candidate": {check: state.CheckKeyCopies, change: demote, stays: true},
+		"a login under ssh_reach=none":  {check: state.CheckLogin, change: forbid},
+		"any key under ssh_reach=none":  {check: state.CheckUnknownKey, change: forbid, stays: true},
+		"gossip with a removed peer":    {check: state.CheckGossip, peer: 3, change: removeNode3},
+		"a removed witness":             {check: state.CheckUnknownKey, peer: 3, change: removeNode3, stays: true},
+		"a line of a removed person":    {check: state.CheckRootKeys, key: key.Fingerprint(), change: removeAlice},
 	} {
 		s := &site{Lab: statetest.New(t)}
 		s.Add(2)
 		s.Add(3)
 		s.Promote(2)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpenFindings})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelOpenFindings})
 		s.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}}})
 
 		n := s.S.Node(statetest.ID(2))
 		f := finding.Finding{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(n.Name, ""), Text: "has a fault"}
 		s.verify(nil)
-		s.S.LastVerify.Open = lastverify.OpenFindings{{Check: c.check, Node: n.AsMember(), Peer: s.S.Node(statetest.ID(c.peer)).AsMember(), Key: c.key, Finding: f}}
+		s.S.LastVerify.Open = state.OpenFindings{{Check: c.check, Node: n.AsMember(), Peer: s.S.Node(statetest.ID(c.peer)).AsMember(), Key: c.key, Finding: f}}
 
 		isShown := func() bool {
 			whole, _ := s.judge()

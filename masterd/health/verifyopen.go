@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
@@ -17,7 +16,7 @@ type openFinding struct {
 }
 
 // listOpen returns the open findings in r, except those whose checks do not apply to s any more.
-func listOpen(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
+func listOpen(r *state.VerifyResult, s *state.State) (open []openFinding) {
 	if r.Open == nil {
 		return listUnattributed(r, s)
 	}
@@ -37,9 +36,9 @@ func listOpen(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
 	return open
 }
 
-// listUnattributed is listOpen for a job that ended below feature level lastverify.LevelOpenFindings. It returns
+// listUnattributed is listOpen for a job that ended below feature level state.LevelOpenFindings. It returns
 // the job's own findings, except for the errors that it has repaired or queued a repair for.
-func listUnattributed(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
+func listUnattributed(r *state.VerifyResult, s *state.State) (open []openFinding) {
 	members := map[string]*state.Node{} // the value is nil for a node that has left
 	for _, was := range r.Nodes {
 		members[string(was.Name)] = findMember(s, was)

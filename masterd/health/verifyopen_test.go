@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -19,31 +18,31 @@ func TestOpenFindingFollowsItsNode(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		check  lastverify.VerifyCheck // empty for a result that was stored below lastverify.LevelOpenFindings
+		check  state.VerifyCheck // empty for a result that was stored below state.LevelOpenFindings
 		change func(*site)
 		want   string
 	}{
-		"no change":          {lastverify.CheckKeyCopies, func(*site) {}, "error [node3.lab.test] " + again},
-		"an optional check":  {lastverify.CheckUnknownKey, func(*site) {}, "error [node3.lab.test] " + again + " --failing-logins"},
-		"offline":            {lastverify.CheckKeyCopies, setOffline, "warning [node3.lab.test] to check again when the node is online: gnt-cluster verify"},
+		"no change":          {state.CheckKeyCopies, func(*site) {}, "error [node3.lab.test] " + again},
+		"an optional check":  {state.CheckUnknownKey, func(*site) {}, "error [node3.lab.test] " + again + " --failing-logins"},
+		"offline":            {state.CheckKeyCopies, setOffline, "warning [node3.lab.test] to check again when the node is online: gnt-cluster verify"},
 		"offline, old level": {"", setOffline, "warning [node3.lab.test] to check again when the node is online: gnt-cluster verify"},
-		"removed":            {lastverify.CheckKeyCopies, func(s *site) { s.Do(state.KindNodeRemove, state.NodeRemove{Node: node3}) }, ""},
-		"added again":        {lastverify.CheckKeyCopies, func(s *site) { s.S.Node(node3).Incarnation++ }, ""},
-		"renamed": {lastverify.CheckKeyCopies, func(s *site) {
+		"removed":            {state.CheckKeyCopies, func(s *site) { s.Do(state.KindNodeRemove, state.NodeRemove{Node: node3}) }, ""},
+		"added again":        {state.CheckKeyCopies, func(s *site) { s.S.Node(node3).Incarnation++ }, ""},
+		"renamed": {state.CheckKeyCopies, func(s *site) {
 			s.Do(state.KindNodeAddress, state.NodeAddress{Node: node3, Name: new(cluster.Name("new.lab.test"))})
 		}, "error [new.lab.test] " + again},
 	} {
 		s := &site{Lab: statetest.New(t)}
 		s.Add(2)
 		s.Add(3)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpenFindings})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelOpenFindings})
 
 		f := finding.Finding{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(s.S.NameOf(node3), ""), Text: "has a copy"}
 		if c.check == "" {
 			s.verify(finding.List{f})
 		} else {
 			s.verify(nil)
-			s.S.LastVerify.Open = lastverify.OpenFindings{{Check: c.check, Node: s.S.Node(node3).AsMember(), Finding: f}}
+			s.S.LastVerify.Open = state.OpenFindings{{Check: c.check, Node: s.S.Node(node3).AsMember(), Finding: f}}
 		}
 		c.change(s)
 

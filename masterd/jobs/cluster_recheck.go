@@ -5,17 +5,17 @@ import (
 	"encoding/json"
 	"slices"
 
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 )
 
 // recheck compares the findings before and after the repairs.
 type recheck struct {
-	before, after map[topic][]string       // texts of the findings before and after the repairs
-	newErrors     []*verify.Finding        // errors whose code and object had no finding before the repairs
-	failedLogins  []lastverify.VerifyLogin // logins that the second verification leaves to be repeated
+	before, after map[topic][]string  // texts of the findings before and after the repairs
+	newErrors     []*verify.Finding   // errors whose code and object had no finding before the repairs
+	failedLogins  []state.VerifyLogin // logins that the second verification leaves to be repeated
 }
 
 // topic groups findings by their error code and by the kind and name of the object that they are about.

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
@@ -30,7 +29,7 @@ type repairResult struct {
 
 	// open lists the findings that the second verification has not shown to be repaired. That includes
 	// those whose repair job is queued, because the job may fail.
-	open lastverify.OpenFindings
+	open state.OpenFindings
 }
 
 // repairFindings repairs the findings in report that can be repaired safely, and logs what the
@@ -74,7 +73,7 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *
 	// An outcome belongs to no check, so it stays until the next verify.
 	for _, f := range m.outcomes {
 		if f.Severity == finding.Warning {
-			open = append(open, lastverify.OpenFinding{Check: lastverify.CheckCluster, Node: findSubject(r.State(), f).AsMember(), Finding: f})
+			open = append(open, state.OpenFinding{Check: state.CheckCluster, Node: findSubject(r.State(), f).AsMember(), Finding: f})
 		}
 	}
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/rapi/wire"
@@ -62,8 +61,8 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		ok, found, open = left.isOK, left.findings, left.open
 	}
 
-	if r.State().FeatureLevel >= lastverify.LevelOpenFindings {
-		if report.Coverage.Open, err = lastverify.MergeOpenFindings(report.Kept, open); err != nil {
+	if r.State().FeatureLevel >= state.LevelOpenFindings {
+		if report.Coverage.Open, err = state.MergeOpenFindings(report.Kept, open); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +75,7 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	return json.Marshal(ok)
 }
 
-func listOpen(findings []*verify.Finding) (open lastverify.OpenFindings) {
+func listOpen(findings []*verify.Finding) (open state.OpenFindings) {
 	for _, f := range findings {
 		open = append(open, f.Open...)
 	}

@@ -12,7 +12,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -247,7 +246,7 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 // findReplacedMachine returns the previous machine of node n, if n was re-added and its last admission
 // replaced a machine. Otherwise it returns nil.
 func findReplacedMachine(st *state.State, n *state.Node) *remaining.ReplacedMachine {
-	id, isReplaced := machines.Installation{Node: n.UUID, Incarnation: n.Incarnation - 1}.Locate(st)
+	id, isReplaced := state.Installation{Node: n.UUID, Incarnation: n.Incarnation - 1}.Locate(st)
 	if !isReplaced {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -128,7 +127,7 @@ func (w *accessWatch) followIncarnation(n *state.Node) {
 		return
 	}
 
-	former, isReplaced := machines.Installation{Node: n.UUID, Incarnation: a.incarnation}.Locate(w.getState())
+	former, isReplaced := state.Installation{Node: n.UUID, Incarnation: a.incarnation}.Locate(w.getState())
 	if isReplaced {
 		a.busy = 0 // requests in progress will not update the moved entry, so do not count them
 		w.nodes[former] = a

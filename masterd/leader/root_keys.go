@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/access"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -122,7 +121,7 @@ func (w *rootKeyWatch) followReplacement(st *state.State, id cluster.NodeID) {
 			continue
 		}
 
-		former, isReplaced := machines.Installation{Node: id, Incarnation: w.incarnations[id]}.Locate(st)
+		former, isReplaced := state.Installation{Node: id, Incarnation: w.incarnations[id]}.Locate(st)
 		if isReplaced {
 			w.keys[former] = keys
 			delete(w.keys, id)

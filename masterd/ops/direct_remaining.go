@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 )
 
@@ -125,7 +124,7 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 
 // resolveMachine converts the ID that "noded leave" prints on the last machine of a removed node to the ID
 // that the state stores for that machine. It returns other IDs unchanged, but refuses one that could mean
-// several machines of a removed node; see machines.IdentifyMachine.
+// several machines of a removed node; see state.IdentifyMachine.
 func resolveMachine(s *state.State, id string) (string, error) {
 	for _, t := range s.Removed {
 		if s.Node(t.UUID) != nil {
@@ -139,7 +138,7 @@ func resolveMachine(s *state.State, id string) (string, error) {
 			}
 			return stored, nil
 		}
-		if id == stored && id != machines.IdentifyMachine(s, t.UUID) && !slices.Contains(s.Revocations.Dismissed, id) {
+		if id == stored && id != state.IdentifyMachine(s, t.UUID) && !slices.Contains(s.Revocations.Dismissed, id) {
 			return "", cluster.Errorf(cluster.CodeConflict, "%s can mean each of the machines that node %s has had", id, t.Name).
 				WithHint("gnt-cluster remaining shows each machine with its own ID")
 		}
@@ -154,7 +153,7 @@ func resolveMachine(s *state.State, id string) (string, error) {
 func adviseOnUnknownID(s *state.State, id string) string {
 	for _, m := range slices.Backward(s.Revocations.Machines) {
 		n := s.NodeByName(m.Name)
-		own := machines.IdentifyMachine(s, m.Node)
+		own := state.IdentifyMachine(s, m.Node)
 		isOfSuccessor := n != nil && remaining.IdentifyMachine(n.UUID) == id
 		isDismissed := slices.Contains(s.Revocations.Dismissed, remaining.IdentifyMachine(m.Node))
 		if isOfSuccessor && len(m.Addresses) > 0 && !isDismissed {

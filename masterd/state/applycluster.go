@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/pki"
 )
 
@@ -101,7 +100,7 @@ func (c *FeatureLevel) apply(d *draft) error {
 		d.markOpenTokensRemote()
 	}
 	d.FeatureLevel = c.Level
-	if c.Level >= lastverify.LevelLastVerify {
+	if c.Level >= LevelLastVerify {
 		d.LastVerify = d.FindLastVerify() // keep the result of a job that ended at a lower level
 	}
 	d.mapMayChange = true

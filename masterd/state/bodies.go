@@ -6,7 +6,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
@@ -354,8 +353,8 @@ type JobUpdate struct {
 	Remaining   remaining.List    `json:"remaining,omitempty"` // revoked access that may still work; see SetRemaining
 	Findings    finding.List      `json:"findings,omitzero"`   // replaces the job's findings; see SetFindings
 
-	// Coverage may be set in the update that ends a verify job, from feature level lastverify.LevelLastVerify on.
-	Coverage *lastverify.VerifyCoverage `json:"coverage,omitempty"`
+	// Coverage may be set in the update that ends a verify job, from feature level LevelLastVerify on.
+	Coverage *VerifyCoverage `json:"coverage,omitempty"`
 }
 
 // LogLine is a line to append to a job's log.

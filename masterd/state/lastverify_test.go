@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -17,9 +16,9 @@ const verifyOp = `{"OP_ID":"OP_CLUSTER_VERIFY"}`
 
 var (
 	strayKey = finding.List{{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(statetest.Name(2), ""), Text: "has a copy"}}
-	leftOver = lastverify.VerifyCoverage{
+	leftOver = state.VerifyCoverage{
 		Missed:       []cluster.NodeID{statetest.ID(3)},
-		FailedLogins: []lastverify.VerifyLogin{{From: statetest.ID(1), To: statetest.ID(2), Address: statetest.Addr(2)}},
+		FailedLogins: []state.VerifyLogin{{From: statetest.ID(1), To: statetest.ID(2), Address: statetest.Addr(2)}},
 	}
 )
 
@@ -57,12 +56,12 @@ func TestLastVerifyOutlivesItsJob(t *testing.T) {
 		"a recovery":           func(l *statetest.Lab) { l.S = mustRecover(l.TB, l.S, revival(l, 1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newVerifyLab(t, lastverify.LevelLastVerify)
+			l := newVerifyLab(t, state.LevelLastVerify)
 			id := runJob(l, verifyOp, state.JobUpdate{Status: state.JobSuccess, OpResult: []json.RawMessage{[]byte("false")}, Findings: strayKey, Coverage: &leftOver})
-			want := &lastverify.VerifyResult{Job: id, End: l.S.Jobs[id].End, Findings: strayKey, FailedLogins: leftOver.FailedLogins}
+			want := &state.VerifyResult{Job: id, End: l.S.Jobs[id].End, Findings: strayKey, FailedLogins: leftOver.FailedLogins}
 			for i := 2; i <= 3; i++ {
 				n := l.S.Node(statetest.ID(i))
-				want.Nodes = append(want.Nodes, lastverify.VerifyNode{Name: n.Name, ID: n.UUID, Added: n.CTime, Missed: i == 3})
+				want.Nodes = append(want.Nodes, state.VerifyNode{Name: n.Name, ID: n.UUID, Added: n.CTime, Missed: i == 3})
 			}
 
 			event(l)
@@ -84,7 +83,7 @@ func TestLastVerifyOutlivesItsJob(t *testing.T) {
 // TestLastVerifyNeedsItsLevel: a lower level stores nothing that the previous release would refuse. When
 // the level rises, the state keeps the verify that has finished before.
 func TestLastVerifyNeedsItsLevel(t *testing.T) {
-	l := newVerifyLab(t, lastverify.LevelLastVerify-1)
+	l := newVerifyLab(t, state.LevelLastVerify-1)
 	found := state.JobUpdate{Status: state.JobSuccess, Findings: strayKey}
 	l.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{runJob(l, verifyOp, found)}})
 	if got := l.S.FindLastVerify(); got != nil {
@@ -99,7 +98,7 @@ func TestLastVerifyNeedsItsLevel(t *testing.T) {
 		t.Errorf("got %v for an update with a coverage, want a conflict", err)
 	}
 
-	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelLastVerify})
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLastVerify})
 	l.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{id}})
 	if got := l.S.FindLastVerify(); got == nil || got.Job != id || !reflect.DeepEqual(got.Findings, strayKey) {
 		t.Errorf("got %+v after the level has risen, want the findings of job %d", got, id)
@@ -107,10 +106,10 @@ func TestLastVerifyNeedsItsLevel(t *testing.T) {
 }
 
 func TestCoverageIsBounded(t *testing.T) {
-	l := newVerifyLab(t, lastverify.LevelLastVerify)
-	for _, c := range []lastverify.VerifyCoverage{
+	l := newVerifyLab(t, state.LevelLastVerify)
+	for _, c := range []state.VerifyCoverage{
 		{Missed: make([]cluster.NodeID, state.MaxNodes+1)},
-		{FailedLogins: make([]lastverify.VerifyLogin, lastverify.MaxVerifyLogins+1)},
+		{FailedLogins: make([]state.VerifyLogin, state.MaxVerifyLogins+1)},
 	} {
 		if _, err := l.Try(state.KindJobUpdate, state.JobUpdate{ID: submit(l, 1), Coverage: &c}); code(err) != cluster.CodeTooLarge {
 			t.Errorf("%d nodes and %d logins: got %v, want too_large", len(c.Missed), len(c.FailedLogins), err)

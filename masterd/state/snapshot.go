@@ -10,7 +10,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 )
 
 // Values of a snapshot's first byte. The value depends on the feature level, so that a release that
@@ -242,7 +241,7 @@ func (s *State) checkTables() error {
 			return fmt.Errorf("job %d is not well formed", id)
 		}
 	}
-	if v := s.LastVerify; v != nil && (s.FeatureLevel < lastverify.LevelLastVerify || v.Job < 1 || v.Job >= s.NextJob) {
+	if v := s.LastVerify; v != nil && (s.FeatureLevel < LevelLastVerify || v.Job < 1 || v.Job >= s.NextJob) {
 		return errors.New("the last verify is not well formed")
 	}
 	return s.Admissions.Validate()

@@ -10,7 +10,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/pki"
 )
 
@@ -70,8 +69,8 @@ type State struct {
 	Ganeti *Ganeti `json:"ganeti,omitempty"`
 
 	// LastVerify is the result of the newest finished verify job; read it with FindLastVerify. It is nil
-	// below feature level lastverify.LevelLastVerify.
-	LastVerify *lastverify.VerifyResult `json:"last_verify,omitempty"`
+	// below feature level LevelLastVerify.
+	LastVerify *VerifyResult `json:"last_verify,omitempty"`
 
 	// KnownKeys records which machines know a key or secret that they do not receive any more; read it with
 	// ListKnownKeys. It is empty below feature level LevelKnownKeys.

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -9,7 +8,7 @@ import (
 // checkAddress checks that the master holds the cluster address (its extra IP address), and that no
 // other node does.
 func (c *check) checkAddress() {
-	defer c.beginCheck(lastverify.CheckAddress)()
+	defer c.beginCheck(state.CheckAddress)()
 
 	want := c.s.Params.MasterAddress
 	if want == nil {

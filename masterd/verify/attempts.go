@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -88,7 +87,7 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 		tried[l.to] = true
 	}
 	n := (len(c.answers) + nodesPerLogin - 1) / nodesPerLogin
-	admitted := c.listOpenLinks(lastverify.CheckUnknownKey)
+	admitted := c.listOpenLinks(state.CheckUnknownKey)
 	for i, p := range a.probes {
 		p.login = c.opts.AllPairs || !tried[p.to] || (i-turn*n%len(a.probes)+len(a.probes))%len(a.probes) < n
 		p.login = p.login || slices.Contains(admitted, link{p.from.UUID, p.to.UUID})

@@ -3,14 +3,13 @@ package verify
 import (
 	"slices"
 
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 )
 
 // describeCoverage returns what this run leaves for the next one: the nodes that it missed, and the
 // logins to repeat. made holds the test logins of this run.
-func (c *check) describeCoverage(made []*login) (left lastverify.VerifyCoverage) {
+func (c *check) describeCoverage(made []*login) (left state.VerifyCoverage) {
 	for _, n := range c.s.SortedNodes() {
 		if c.hasMissed(n) {
 			left.Missed = append(left.Missed, n.UUID)
@@ -18,7 +17,7 @@ func (c *check) describeCoverage(made []*login) (left lastverify.VerifyCoverage)
 	}
 
 	// A login of an earlier run stays on the list until an attempt shows that it no longer fails.
-	hasPassed := map[lastverify.VerifyLogin]bool{}
+	hasPassed := map[state.VerifyLogin]bool{}
 	for _, l := range made {
 		hasPassed[l.identify()] = l.wasAttempted() && !l.hasFailed()
 	}
@@ -68,13 +67,13 @@ func (c *check) listEarlierFailures() (list []*login) {
 // It also adds those that should have failed, but did not. Each run picks other sources, so without the
 // repeats a finding would stay after its repair.
 func (c *check) addRepeats(planned []*login) []*login {
-	isPlanned := map[lastverify.VerifyLogin]bool{}
+	isPlanned := map[state.VerifyLogin]bool{}
 	for _, l := range planned {
 		isPlanned[l.identify()] = true
 	}
 
 	repeats := c.listEarlierFailures()
-	for _, l := range slices.Concat(c.listOpenLinks(lastverify.CheckUnknownKey), c.listOpenLinks(lastverify.CheckForbiddenLogin)) {
+	for _, l := range slices.Concat(c.listOpenLinks(state.CheckUnknownKey), c.listOpenLinks(state.CheckForbiddenLogin)) {
 		repeats = append(repeats, &login{from: c.s.Node(l.from), to: c.s.Node(l.to)})
 	}
 
@@ -89,8 +88,8 @@ func (c *check) addRepeats(planned []*login) []*login {
 }
 
 // identify returns the source, the target and the address of l in the form that the state stores.
-func (l *login) identify() lastverify.VerifyLogin {
-	return lastverify.VerifyLogin{From: l.from.UUID, To: l.to.UUID, Address: l.to.Addresses[l.address]}
+func (l *login) identify() state.VerifyLogin {
+	return state.VerifyLogin{From: l.from.UUID, To: l.to.UUID, Address: l.to.Addresses[l.address]}
 }
 
 func (l *login) wasAttempted() bool { return l.err == nil && !l.skipped }

@@ -6,23 +6,22 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
 // runAndStore verifies, and stores the failed logins for the next run, as the verify job does.
-func (f *field) runAndStore() (ok bool, failed []lastverify.VerifyLogin) {
+func (f *field) runAndStore() (ok bool, failed []state.VerifyLogin) {
 	f.t.Helper()
 	ok, _ = f.run()
-	f.lab.S.LastVerify = &lastverify.VerifyResult{FailedLogins: f.report.Coverage.FailedLogins}
+	f.lab.S.LastVerify = &state.VerifyResult{FailedLogins: f.report.Coverage.FailedLogins}
 	return ok, f.report.Coverage.FailedLogins
 }
 
 // breakLogin makes the login from node 2 to node 4 fail, lets verify find that, and returns the login.
-func (f *field) breakLogin() []lastverify.VerifyLogin {
+func (f *field) breakLogin() []state.VerifyLogin {
 	f.t.Helper()
-	want := []lastverify.VerifyLogin{{From: statetest.ID(2), To: statetest.ID(4), Address: statetest.Addr(4)}}
+	want := []state.VerifyLogin{{From: statetest.ID(2), To: statetest.ID(4), Address: statetest.Addr(4)}}
 	f.logins = func(from, to cluster.NodeID) string {
 		return map[bool]string{true: "connect: no route"}[from == want[0].From && to == want[0].To]
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -53,9 +52,9 @@ type evidence struct {
 	refusal masterProbes
 }
 
-// test identifies an attempt by the members of the lastverify.OpenFinding that it would lead to.
+// test identifies an attempt by the members of the state.OpenFinding that it would lead to.
 type test struct {
-	check      lastverify.VerifyCheck
+	check      state.VerifyCheck
 	node, peer cluster.NodeID
 }
 
@@ -76,12 +75,12 @@ func (c *check) collectEvidence(a *attempts, made []*login, strays *strayKeys, s
 	v.addProbes(a.probes)
 	v.addOffers(a.offers)
 	for _, p := range slices.Concat(a.inbound, a.voterLinks) {
-		v.addTest(p.err == nil, lastverify.CheckConnection, p.from.UUID, p.to.UUID)
+		v.addTest(p.err == nil, state.CheckConnection, p.from.UUID, p.to.UUID)
 	}
 	return v
 }
 
-func (v *evidence) addTest(isDecided bool, name lastverify.VerifyCheck, node, peer cluster.NodeID) {
+func (v *evidence) addTest(isDecided bool, name state.VerifyCheck, node, peer cluster.NodeID) {
 	if isDecided {
 		v.decided[test{name, node, peer}] = true
 		v.decided[test{check: name, node: node}] = true
@@ -91,14 +90,14 @@ func (v *evidence) addTest(isDecided bool, name lastverify.VerifyCheck, node, pe
 func isDecision(o rpc.LoginOutcome) bool { return o == rpc.LoginRefused || o == rpc.LoginAdmitted }
 
 func (v *evidence) addLogins(made []*login) {
-	isAttempted := map[lastverify.VerifyLogin]bool{}
+	isAttempted := map[state.VerifyLogin]bool{}
 	for _, l := range made {
 		isAttempted[l.identify()] = l.wasAttempted()
 		v.offered[l.to.UUID] = !v.forbidsReach()
-		v.addTest(l.wasAttempted() && l.address == 0, lastverify.CheckLogin, l.to.UUID, l.from.UUID)
-		v.addTest(isDecision(l.unknownKey), lastverify.CheckUnknownKey, l.to.UUID, l.from.UUID)
-		v.addTest(isDecision(l.ownKey) && !l.isReused, lastverify.CheckForbiddenLogin, l.to.UUID, l.from.UUID)
-		v.cutOff[test{lastverify.CheckForbiddenLogin, l.to.UUID, l.from.UUID}] = l.ownKey == rpc.LoginCutOff || (l.skipped && l.err == nil)
+		v.addTest(l.wasAttempted() && l.address == 0, state.CheckLogin, l.to.UUID, l.from.UUID)
+		v.addTest(isDecision(l.unknownKey), state.CheckUnknownKey, l.to.UUID, l.from.UUID)
+		v.addTest(isDecision(l.ownKey) && !l.isReused, state.CheckForbiddenLogin, l.to.UUID, l.from.UUID)
+		v.cutOff[test{state.CheckForbiddenLogin, l.to.UUID, l.from.UUID}] = l.ownKey == rpc.LoginCutOff || (l.skipped && l.err == nil)
 	}
 
 	for _, l := range v.listEarlierFailures() {
@@ -116,34 +115,34 @@ func (v *evidence) addProbes(probes []*peerProbe) {
 		isCallCutOff, isLoginCutOff := p.skipped == noAnswer, p.skipped == noAnswer
 		if p.err == nil {
 			for _, r := range p.reply.Calls {
-				v.addTest(r.Node == to && isAnswer(r.Identity) && isAnswer(r.Nothing), lastverify.CheckRefusedCalls, to, from)
+				v.addTest(r.Node == to && isAnswer(r.Identity) && isAnswer(r.Nothing), state.CheckRefusedCalls, to, from)
 				isCallCutOff = r.Identity == cluster.CodeUnavailable
 			}
 			for _, r := range p.reply.Logins {
-				v.addTest(p.login && r.Node == to && isDecision(r.Outcome) && r.AgeSeconds == 0, lastverify.CheckUnknownKey, to, from)
+				v.addTest(p.login && r.Node == to && isDecision(r.Outcome) && r.AgeSeconds == 0, state.CheckUnknownKey, to, from)
 				isLoginCutOff = r.Outcome == rpc.LoginCutOff
 			}
 		}
 
-		v.cutOff[test{lastverify.CheckRefusedCalls, to, from}] = isCallCutOff
-		v.cutOff[test{lastverify.CheckUnknownKey, to, from}] = isLoginCutOff
+		v.cutOff[test{state.CheckRefusedCalls, to, from}] = isCallCutOff
+		v.cutOff[test{state.CheckUnknownKey, to, from}] = isLoginCutOff
 		v.offered[to] = v.offered[to] || (p.login && !isLoginCutOff)
 	}
 }
 
 func (v *evidence) addOffers(offers []*ownOffer) {
 	for _, o := range offers {
-		v.addTest(isDecision(o.result.Stranger), lastverify.CheckOwnSSHD, o.node.UUID, cluster.NodeID{})
+		v.addTest(isDecision(o.result.Stranger), state.CheckOwnSSHD, o.node.UUID, cluster.NodeID{})
 		for _, id := range o.keysOf {
-			v.addTest(o.result.Stranger == rpc.LoginRefused && o.result.Error == "", lastverify.CheckOwnSSHD, o.node.UUID, id)
+			v.addTest(o.result.Stranger == rpc.LoginRefused && o.result.Error == "", state.CheckOwnSSHD, o.node.UUID, id)
 		}
 	}
 }
 
 // hasRepeated reports whether the run has made the check of e again, or that check does not apply any
 // more.
-func (v *evidence) hasRepeated(e lastverify.OpenFinding) bool {
-	if e.Node != (lastverify.VerifyMember{}) {
+func (v *evidence) hasRepeated(e state.OpenFinding) bool {
+	if e.Node != (state.VerifyMember{}) {
 		got := v.rateCheck(e)
 		return got == complete || (got == partial && e.Partial)
 	}
@@ -155,7 +154,7 @@ func (v *evidence) hasRepeated(e lastverify.OpenFinding) bool {
 }
 
 // rateCheck returns the extent to which the run has made the check of e on the node of e.
-func (v *evidence) rateCheck(e lastverify.OpenFinding) extent {
+func (v *evidence) rateCheck(e state.OpenFinding) extent {
 	if !health.IsApplicable(e, v.s) {
 		return complete
 	}
@@ -164,25 +163,25 @@ func (v *evidence) rateCheck(e lastverify.OpenFinding) extent {
 	a, hasAnswered := v.answers[n.UUID]
 	facts, hasFacts := v.facts[n.UUID]
 	switch e.Check {
-	case lastverify.CheckCluster:
+	case state.CheckCluster:
 		return complete
-	case lastverify.CheckState:
+	case state.CheckState:
 		return rateExtent(hasAnswered, !v.outdated[n.UUID])
-	case lastverify.CheckAddress:
+	case state.CheckAddress:
 		return rateExtent(hasAnswered, true)
-	case lastverify.CheckAuthorizedKeys:
+	case state.CheckAuthorizedKeys:
 		return rateExtent(hasAnswered && a.SSHSetup, !v.isUnread(a))
-	case lastverify.CheckMasterd, lastverify.CheckCandidate:
+	case state.CheckMasterd, state.CheckCandidate:
 		return rateExtent(hasFacts, !v.hasMissed(n) && (facts.StartFiles == nil || facts.StartFiles.Unchecked == ""))
-	case lastverify.CheckFiles:
+	case state.CheckFiles:
 		return rateExtent(hasFacts, true)
-	case lastverify.CheckDerivedFiles:
+	case state.CheckDerivedFiles:
 		return rateExtent(hasFacts, v.hasComparableFiles(n) && !v.keyless[n.UUID])
-	case lastverify.CheckMachine:
+	case state.CheckMachine:
 		return rateExtent(hasFacts, !facts.MachineUnchecked && !hasFailedWrite(a, facts))
-	case lastverify.CheckKeyCopies:
+	case state.CheckKeyCopies:
 		return rateExtent(hasFacts, len(facts.Unsearched) == 0)
-	case lastverify.CheckRootKeys:
+	case state.CheckRootKeys:
 		if !v.strays.isWanted(e.Key) { // the key has expired, so it belongs to the list of remaining access
 			return complete
 		}
@@ -193,37 +192,37 @@ func (v *evidence) rateCheck(e lastverify.OpenFinding) extent {
 
 // hasResult reports whether the check of e gave a result for node n, which has answered. It is false for
 // a check that this release does not know.
-func (v *evidence) hasResult(e lastverify.OpenFinding, n *state.Node) bool {
+func (v *evidence) hasResult(e state.OpenFinding, n *state.Node) bool {
 	same := test{e.Check, n.UUID, e.Peer.ID}
 	isDecided := v.decided[same]
 	lock, isAsked := v.locks[n.UUID]
 	hasLockReply := isAsked && lock.err == nil
 
 	switch e.Check {
-	case lastverify.CheckGossip:
+	case state.CheckGossip:
 		_, hasFacts := v.facts[n.UUID]
 		_, hasPeerFacts := v.facts[e.Peer.ID]
 		return hasFacts && (hasPeerFacts || e.Peer.ID.IsZero())
-	case lastverify.CheckLock:
+	case state.CheckLock:
 		return hasLockReply && !v.rejectedByPeers[n.UUID]
-	case lastverify.CheckTPM:
+	case state.CheckTPM:
 		return hasLockReply && slices.Contains([]rpc.TPMStatus{"", rpc.TPMUnlocks, rpc.TPMStale, rpc.TPMNoHelper}, lock.TPM.Status)
-	case lastverify.CheckServices:
+	case state.CheckServices:
 		return v.services.checked[n.UUID]
-	case lastverify.CheckHooks:
+	case state.CheckHooks:
 		return !v.withoutHooks[n.Name]
-	case lastverify.CheckConnection, lastverify.CheckOwnSSHD, lastverify.CheckLogin:
+	case state.CheckConnection, state.CheckOwnSSHD, state.CheckLogin:
 		return isDecided
-	case lastverify.CheckFailedLogins:
+	case state.CheckFailedLogins:
 		return !v.unrepeated[n.UUID]
-	case lastverify.CheckRefusedCalls:
+	case state.CheckRefusedCalls:
 		if peer := v.s.FindMember(e.Peer); peer != nil && v.isProbeSource(peer) && !v.cutOff[same] {
 			return isDecided
 		}
 		return v.refusal.hasTested(n.UUID)
-	case lastverify.CheckUnknownKey:
+	case state.CheckUnknownKey:
 		return v.opts.FailingLogins && v.hasOfferedUnknownKey(n, v.s.FindMember(e.Peer))
-	case lastverify.CheckForbiddenLogin:
+	case state.CheckForbiddenLogin:
 		isImpossible := v.hasStrictPenalties(n) || v.cutOff[same]
 		return v.opts.FailingLogins && (isDecided || (isImpossible && v.hasAskedOwnSSHD(n)))
 	}
@@ -235,7 +234,7 @@ func (v *evidence) hasResult(e lastverify.OpenFinding, n *state.Node) bool {
 // offer that n makes to its own sshd counts.
 func (v *evidence) hasOfferedUnknownKey(n, peer *state.Node) bool {
 	if peer != nil {
-		same := test{lastverify.CheckUnknownKey, n.UUID, peer.UUID}
+		same := test{state.CheckUnknownKey, n.UUID, peer.UUID}
 		canProbe := v.isProbeSource(peer) && !v.forbidsReach() && !v.hasStrictPenalties(n) && !v.cutOff[same]
 		if canProbe || v.permitsLogin(peer) {
 			return v.decided[same]
@@ -243,11 +242,11 @@ func (v *evidence) hasOfferedUnknownKey(n, peer *state.Node) bool {
 	}
 
 	if v.offered[n.UUID] {
-		return v.decided[test{check: lastverify.CheckUnknownKey, node: n.UUID}]
+		return v.decided[test{check: state.CheckUnknownKey, node: n.UUID}]
 	}
 	return v.hasAskedOwnSSHD(n)
 }
 
 func (v *evidence) hasAskedOwnSSHD(n *state.Node) bool {
-	return v.decided[test{check: lastverify.CheckOwnSSHD, node: n.UUID}]
+	return v.decided[test{check: state.CheckOwnSSHD, node: n.UUID}]
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -62,24 +61,24 @@ func (f *equipped) SSHProbe(ctx context.Context, node cluster.NodeID, r rpc.SSHP
 
 // verify stores the result of a run as the verify job does. It reports whether the run has found, and
 // whether it has kept, a finding of the given check.
-func (f *equipped) verify(check lastverify.VerifyCheck) (isFound, isKept bool) {
+func (f *equipped) verify(check state.VerifyCheck) (isFound, isKept bool) {
 	f.t.Helper()
 	report, err := Run(f.t.Context(), f, f.view, json.RawMessage(f.opts), func() time.Time { return f.lab.Now }, func(string) {})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 
-	var found lastverify.OpenFindings
+	var found state.OpenFindings
 	for _, one := range report.Findings {
 		found = append(found, one.Open...)
 	}
-	open, err := lastverify.MergeOpenFindings(report.Kept, found)
+	open, err := state.MergeOpenFindings(report.Kept, found)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.lab.S.LastVerify = &lastverify.VerifyResult{FailedLogins: report.Coverage.FailedLogins, Open: open}
+	f.lab.S.LastVerify = &state.VerifyResult{FailedLogins: report.Coverage.FailedLogins, Open: open}
 
-	isOfCheck := func(e lastverify.OpenFinding) bool { return e.Check == check }
+	isOfCheck := func(e state.OpenFinding) bool { return e.Check == check }
 	return slices.ContainsFunc(found, isOfCheck), slices.ContainsFunc(report.Kept, isOfCheck)
 }
 
@@ -125,32 +124,32 @@ func TestEvidenceOfEachCheck(t *testing.T) {
 	down, timeout := failLock(cluster.Errorf(cluster.CodeUnavailable, "down")), failLock(context.DeadlineExceeded)
 
 	for name, c := range map[string]struct {
-		check     lastverify.VerifyCheck
+		check     state.VerifyCheck
 		fault     step
 		obstacles []step
 		end       step
 	}{
-		"lock": {lastverify.CheckLock, failLock(errors.New("full")), []step{down, timeout, lock, on(stopNode(2))}, nothing},
-		"tpm":  {lastverify.CheckTPM, setTPM(rpc.TPMStale), []step{down, timeout, lock, setTPM(rpc.TPMUnknown)}, nothing},
-		"services": {lastverify.CheckServices, loseGrant, []step{
+		"lock": {state.CheckLock, failLock(errors.New("full")), []step{down, timeout, lock, on(stopNode(2))}, nothing},
+		"tpm":  {state.CheckTPM, setTPM(rpc.TPMStale), []step{down, timeout, lock, setTPM(rpc.TPMUnknown)}, nothing},
+		"services": {state.CheckServices, loseGrant, []step{
 			func(f *equipped) { f.silent = context.DeadlineExceeded }, on(stopNode(4)),
 		}, nothing},
-		"lost grant": {lastverify.CheckServices, loseGrant, nil, func(f *equipped) {
+		"lost grant": {state.CheckServices, loseGrant, nil, func(f *equipped) {
 			f.lab.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(4), DelTags: []string{"db"}})
 			f.repair()
 			stopNode(4)(f.field)
 		}},
 		"gossip": {
-			lastverify.CheckGossip,
+			state.CheckGossip,
 			on(tellOf(2, func(facts *rpc.NodeFacts) { facts.Unreached = []cluster.NodeID{statetest.ID(4)} })),
 			[]step{on(stopNode(2)), on(stopNode(4))},
 			nothing,
 		},
-		"address": {lastverify.CheckAddress, func(f *equipped) { f.at(4).MasterAddress = f.at(1).MasterAddress }, []step{on(stopNode(4))}, nothing},
-		"authorized keys": {lastverify.CheckAuthorizedKeys, func(f *equipped) { f.at(4).Foreign = []string{"SHA256:a"} }, []step{
+		"address": {state.CheckAddress, func(f *equipped) { f.at(4).MasterAddress = f.at(1).MasterAddress }, []step{on(stopNode(4))}, nothing},
+		"authorized keys": {state.CheckAuthorizedKeys, func(f *equipped) { f.at(4).Foreign = []string{"SHA256:a"} }, []step{
 			func(f *equipped) { f.at(4).SSHSetup = false },
 		}, nothing},
-		"forbidden login": {lastverify.CheckForbiddenLogin, admitNode3, []step{
+		"forbidden login": {state.CheckForbiddenLogin, admitNode3, []step{
 			func(f *equipped) { f.opts = `{}` },
 			answerForbidden(rpc.LoginUndecided, 0), answerForbidden(rpc.LoginRefused, 3), on(stopNode(3)), on(stopNode(4)),
 			func(f *equipped) { // the login does not arrive because sshd is stopped
@@ -158,14 +157,14 @@ func TestEvidenceOfEachCheck(t *testing.T) {
 				f.ownSSHD = func(_ cluster.NodeID, _ rpc.OwnSSHDProbe, r *rpc.OwnSSHDResult) { r.Stranger = rpc.LoginCutOff }
 			},
 		}, nothing},
-		"forbidden login, firewall": {lastverify.CheckForbiddenLogin, admitNode3, nil, answerForbidden(rpc.LoginCutOff, 0)},
+		"forbidden login, firewall": {state.CheckForbiddenLogin, admitNode3, nil, answerForbidden(rpc.LoginCutOff, 0)},
 		"unknown key, firewall": {
-			lastverify.CheckUnknownKey, answerAllProbes(cluster.CodeNotInMap, rpc.LoginAdmitted),
+			state.CheckUnknownKey, answerAllProbes(cluster.CodeNotInMap, rpc.LoginAdmitted),
 			[]step{reuseLogins},
 			on(answerProbes(cluster.CodeNotInMap, rpc.LoginCutOff)),
 		},
 		"refused calls, firewall": {
-			lastverify.CheckRefusedCalls, answerAllProbes(rpc.ProbeServed, rpc.LoginRefused), nil,
+			state.CheckRefusedCalls, answerAllProbes(rpc.ProbeServed, rpc.LoginRefused), nil,
 			on(answerProbes(cluster.CodeUnavailable, rpc.LoginRefused)),
 		},
 	} {

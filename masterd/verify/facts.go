@@ -11,7 +11,6 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
@@ -31,7 +30,7 @@ func (c *check) checkFacts() {
 			return
 		}
 
-		defer c.beginCheck(lastverify.CheckFiles)()
+		defer c.beginCheck(state.CheckFiles)()
 		c.reportStartFiles(n)
 		if c.isWiped(n) { // the loss explains the faults of the node's own files
 			f.Unsaved, f.Derived, f.Plain = nil, nil, nil
@@ -52,14 +51,14 @@ func (c *check) checkFacts() {
 				// because the ssh configuration refers to that key.
 				break
 			}
-			c.reportNode(n, CodeNodeSSH, "%s", d).setCheck(lastverify.CheckDerivedFiles).
+			c.reportNode(n, CodeNodeSSH, "%s", d).setCheck(state.CheckDerivedFiles).
 				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
 
 		for _, p := range f.Plain {
 			if len(f.Derived) == 0 && !c.keyless[n.UUID] {
 				// Warn only if no differing SSH file or missing key already explains why ssh fails.
-				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).setCheck(lastverify.CheckDerivedFiles).
+				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).setCheck(state.CheckDerivedFiles).
 					groupUnder("plain ssh to other nodes may fail").
 					setRemedies(RepairNone,
 						giveAdvice("correct ssh's configuration on the node; the cluster's own commands ssh, command and copyfile are not affected"))
@@ -209,7 +208,7 @@ func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 // reportKeyCopies reports copies of a candidate's private SSH key that were found on n, in places where
 // somebody must have put them by hand.
 func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
-	defer c.beginCheck(lastverify.CheckKeyCopies)()
+	defer c.beginCheck(state.CheckKeyCopies)()
 
 	for _, k := range f.Copies {
 		owner := "a master candidate"
@@ -238,7 +237,7 @@ const kindFile finding.Kind = "file"
 
 // compareFiles compares the files that must be equal on all nodes.
 func (c *check) compareFiles(found map[cluster.NodeID]rpc.NodeFacts) {
-	defer c.beginCheck(lastverify.CheckDerivedFiles)()
+	defer c.beginCheck(state.CheckDerivedFiles)()
 
 	names := map[string]bool{}
 	for _, f := range found {

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/health"
+	"rolekey/masterd/state"
 )
 
 // Repair identifies a safe way to fix a finding automatically. A finding has RepairNone if a repair
@@ -45,9 +45,9 @@ type Finding struct {
 
 	// Open holds the entries under which the state keeps the finding until its check has run again. It is
 	// empty for a problem that the master monitors continuously.
-	Open lastverify.OpenFindings
+	Open state.OpenFindings
 
-	check  lastverify.VerifyCheck
+	check  state.VerifyCheck
 	places []place
 }
 
@@ -61,10 +61,10 @@ type Report struct {
 	Notices   finding.List   // informational messages, including the summary
 
 	// Coverage lists the nodes that the run missed, and the logins that the next run must repeat.
-	Coverage lastverify.VerifyCoverage
+	Coverage state.VerifyCoverage
 
 	// Kept lists the open findings of earlier runs whose checks this run has not repeated.
-	Kept lastverify.OpenFindings
+	Kept state.OpenFindings
 }
 
 // OK reports whether there are no errors.
@@ -99,11 +99,11 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 		return f
 	}
 
-	f.check = cmp.Or(c.current, lastverify.CheckCluster)
+	f.check = cmp.Or(c.current, state.CheckCluster)
 	f.places = []place{{}}
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
 		f.Node = n.UUID
-		f.check = cmp.Or(c.current, lastverify.CheckState)
+		f.check = cmp.Or(c.current, state.CheckState)
 		f.places[0].node = n
 	}
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -54,7 +53,7 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 			f := c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
 				fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?",
 					joinNames(missing), n.Ports.Gossip)).
-				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).setCheck(lastverify.CheckGossip)
+				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).setCheck(state.CheckGossip)
 			f.setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip,
 				n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
 			if !alone(n) {

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
 	"rolekey/masterd/state"
@@ -99,7 +98,7 @@ func (c *check) checkGrants(r *grantReports) {
 		case c.isWiped(n): // the files of its services are lost, too, and the remedy is the same
 		case err != nil:
 			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
-				setCause("noded does not report what its services have", describeError(err)).setCheck(lastverify.CheckServices)
+				setCause("noded does not report what its services have", describeError(err)).setCheck(state.CheckServices)
 		default:
 			c.checkServices(n, asked, r.answers[n.UUID].Value)
 			r.checked[n.UUID] = true
@@ -139,7 +138,7 @@ func (c *check) reportGrants(severity, text string) *Finding {
 // reportUnconfirmed reports nodes whose grants are frozen or withheld until the administrator runs
 // "gnt-cluster grants confirm".
 func (c *check) reportUnconfirmed() {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	for _, n := range c.s.SortedNodes() {
 		if n.AwaitsPromotion() {
@@ -180,7 +179,7 @@ func (c *check) reportUnconfirmed() {
 // person's scope selects nodes by tag or name. If a change over the remote API makes a node match, the
 // person gets access only after the administrator confirms the change.
 func (c *check) reportWithheldScopes() {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {

@@ -6,15 +6,15 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
 // checkHooks runs the cluster-verify scripts on all nodes, and adds their results to the
 // report.
 func (c *check) checkHooks(ctx context.Context) {
-	defer c.beginCheck(lastverify.CheckHooks)()
+	defer c.beginCheck(state.CheckHooks)()
 
 	report := c.runHooks(ctx)
 	c.withoutHooks = map[cluster.Name]bool{}

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/health"
@@ -69,7 +68,7 @@ func (c *check) checkHostKeys() {
 }
 
 func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	what := "has new host keys that you must accept or reject"
 	if p.Rejected {
@@ -167,7 +166,7 @@ func (c *check) reportSharedHostKey(n *state.Node, k cluster.SSHKey, other clust
 
 // reportClones warns of nodes for which the roster lists the same host key. They can impersonate each other.
 func (c *check) reportClones() {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	holder := map[string]cluster.Name{}
 	for _, n := range c.s.SortedNodes() {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -45,7 +44,7 @@ func (c *check) planInbound() (all []*inboundProbe) {
 
 	hasFailed := map[cluster.NodeID]bool{}
 	for _, e := range c.listEarlier() {
-		hasFailed[e.Node.ID] = hasFailed[e.Node.ID] || e.Check == lastverify.CheckConnection
+		hasFailed[e.Node.ID] = hasFailed[e.Node.ID] || e.Check == state.CheckConnection
 	}
 
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
@@ -74,7 +73,7 @@ func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {
 // reportInbound reports the nodes that cannot connect to the master. This is a warning rather than an
 // error, because revocations still reach those nodes.
 func (c *check) reportInbound(all []*inboundProbe) {
-	defer c.beginCheck(lastverify.CheckConnection)()
+	defer c.beginCheck(state.CheckConnection)()
 
 	var unasked []string
 	for _, p := range all {

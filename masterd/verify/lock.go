@@ -11,7 +11,6 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
@@ -49,7 +48,7 @@ func (c *check) checkLocks(ctx context.Context) {
 		return
 	}
 
-	defer c.beginCheck(lastverify.CheckLock)()
+	defer c.beginCheck(state.CheckLock)()
 	replies := c.askLocks(ctx)
 	c.locks = replies
 	c.reportUnlockers(usable, replies)
@@ -59,13 +58,13 @@ func (c *check) checkLocks(ctx context.Context) {
 		a, answers := c.answers[n.UUID]
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID) && (!answers || a.MasterdLocked || err != nil):
-			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).setCheck(lastverify.CheckCluster).
+			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).setCheck(state.CheckCluster).
 				setRemedies(RepairNone,
 					giveAdvice("bring %s back, then the master renews these keys", n.Name),
 					health.AdviseOffline(n, "if its disk is lost"))
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
-				setCheck(lastverify.CheckCluster).
+				setCheck(state.CheckCluster).
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || c.hasFaultyMasterdFiles(n) ||
 			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // other checks report these problems

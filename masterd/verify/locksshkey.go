@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -24,7 +23,7 @@ func (c *check) checkSSHKeyInMemory(n *state.Node) {
 
 	switch {
 	case c.s.Params.SSH().Storage != cluster.StorageAgent:
-		c.reportNode(n, CodeNodeKey, text).setCheck(lastverify.CheckCluster).
+		c.reportNode(n, CodeNodeKey, text).setCheck(state.CheckCluster).
 			setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 	case slices.ContainsFunc(c.answers[n.UUID].HeldKeys, isValidFile): // the replacement of the keys failed
 		c.reportNode(n, CodeNodeKey, text).setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-ssh-keys"))

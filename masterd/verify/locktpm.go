@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/paths"
 	"rolekey/internal/tpm"
 	"rolekey/masterd/state"
@@ -14,7 +13,7 @@ import (
 
 // checkEnrollment reports a candidate whose TPM would not unlock it after a reboot.
 func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
-	defer c.beginCheck(lastverify.CheckTPM)()
+	defer c.beginCheck(state.CheckTPM)()
 
 	const stale = "Its TPM does not unlock it, so it stays locked after the next reboot"
 	switch s.Status {

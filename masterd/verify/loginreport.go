@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
@@ -15,7 +14,7 @@ import (
 // reportLogins reports the results of the logins. It reports each fault once, for the node that
 // causes it.
 func (c *check) reportLogins(a *attempts) {
-	defer c.beginCheck(lastverify.CheckFailedLogins)()
+	defer c.beginCheck(state.CheckFailedLogins)()
 
 	if !c.s.Params.SSHSetup {
 		return
@@ -42,12 +41,12 @@ func (c *check) reportLogins(a *attempts) {
 		case len(t.failed) == 0:
 		case len(t.worked) == 0:
 			c.noLogin[to.UUID] = true
-			c.reportFailedLogins(to, t.failed, lastverify.CheckLogin)
+			c.reportFailedLogins(to, t.failed, state.CheckLogin)
 		default:
 			for _, l := range t.failed {
 				switch {
 				case l.hasFailedOnTarget() || l.obstacle == fault.Blocked:
-					c.reportFailedLogins(to, []*login{l}, lastverify.CheckFailedLogins)
+					c.reportFailedLogins(to, []*login{l}, state.CheckFailedLogins)
 				case !c.reportKnownCause([]*login{l}):
 					lonely[l.from] = append(lonely[l.from], l)
 				}
@@ -99,7 +98,7 @@ func (c *check) reportUntried(all []*login) {
 		i := slices.IndexFunc(all, func(l *login) bool { return l.from == n && l.err != nil })
 		if i >= 0 && !c.keyless[n.UUID] {
 			c.reportNode(n, CodeNodeSSH, "could not test its SSH logins: %s", describeError(all[i].err)).
-				setCause("could not test its SSH logins", describeError(all[i].err)).setCheck(lastverify.CheckState)
+				setCause("could not test its SSH logins", describeError(all[i].err)).setCheck(state.CheckState)
 		}
 	}
 }
@@ -132,7 +131,7 @@ func (c *check) reportLoneSource(all []*login) bool {
 
 // reportFailedLogins reports failed logins as a fault of their target node, unless earlier findings
 // already explain them. The finding belongs to the given check.
-func (c *check) reportFailedLogins(to *state.Node, failed []*login, name lastverify.VerifyCheck) {
+func (c *check) reportFailedLogins(to *state.Node, failed []*login, name state.VerifyCheck) {
 	defer c.beginCheck(name)()
 
 	if c.reportKnownCause(failed) {
@@ -218,7 +217,7 @@ func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 		case !c.acceptsAnyKey[to.UUID]:
 			c.acceptsAnyKey[to.UUID] = true
 			c.reportNode(to, CodeNodeSSH, "node '%s' says that it could log in here as root with a key that nobody authorized", l.from.Name).
-				setCause(anyKeyCause, "according to "+string(l.from.Name)).setCheck(lastverify.CheckUnknownKey).setPeer(l.from).
+				setCause(anyKeyCause, "according to "+string(l.from.Name)).setCheck(state.CheckUnknownKey).setPeer(l.from).
 				setRemedies(RepairNone, c.adviseOnAnyKey(to)...)
 		}
 	}

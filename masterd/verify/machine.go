@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -17,7 +16,7 @@ func hasFailedWrite(a rpc.NodeState, f rpc.NodeFacts) bool {
 
 // reportMachine reports the problems that the checks of the "noded check" command found on n.
 func (c *check) reportMachine(n *state.Node, a rpc.NodeState, f rpc.NodeFacts) {
-	defer c.beginCheck(lastverify.CheckMachine)()
+	defer c.beginCheck(state.CheckMachine)()
 
 	for _, found := range f.Machine {
 		if found.Check == rpc.CheckFiles && hasFailedWrite(a, f) { // the failed write is reported separately, with its cause

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
 	"rolekey/masterd/health"
 	"rolekey/masterd/roles"
@@ -120,7 +119,7 @@ func (c *check) checkCertificates() {
 			if other, ok := users[d]; ok && c.held.ByClient(d) == nil {
 				// Shared certificates that are in the map are left to reportForeignCertificate, which
 				// can identify the owner.
-				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).setCheck(lastverify.CheckMasterd).
+				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).setCheck(state.CheckMasterd).
 					setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", other))
 			}
 			users[d] = n.Name
@@ -131,7 +130,7 @@ func (c *check) checkCertificates() {
 }
 
 func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
-	defer c.beginCheck(lastverify.CheckMasterd)()
+	defer c.beginCheck(state.CheckMasterd)()
 
 	entry := c.held.Candidate(n.UUID)
 	foreign := false
@@ -166,7 +165,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		c.setRekeyRemedy(c.reportNode(n, CodeClientCert,
 			"Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s",
 			n.Name, entry.Client[0]).
-			setCause("its candidate certificate is not the one in the candidate map", "").setCheck(lastverify.CheckCandidate), n)
+			setCause("its candidate certificate is not the one in the candidate map", "").setCheck(state.CheckCandidate), n)
 	}
 }
 
@@ -197,7 +196,7 @@ func (c *check) checkKeys() {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		entry := c.held.Candidate(n.UUID)
 		if entry != nil { // which keys a candidate must have depends on the condition of its masterd
-			defer c.beginCheck(lastverify.CheckCandidate)()
+			defer c.beginCheck(state.CheckCandidate)()
 		}
 
 		switch {
@@ -275,7 +274,7 @@ func rateMasterd(a rpc.NodeState) health.Masterd {
 // This happens if a candidate did not answer when keys were replaced, or if the master's own node
 // cannot generate its new key.
 func (c *check) reportOutdatedSSHKeys() {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
@@ -302,7 +301,7 @@ func (c *check) isUnread(a rpc.NodeState) bool {
 
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.
 func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
-	defer c.beginCheck(lastverify.CheckAuthorizedKeys)()
+	defer c.beginCheck(state.CheckAuthorizedKeys)()
 
 	unread := c.isUnread(a)
 	var want []cluster.SSHKey

@@ -2,8 +2,8 @@ package verify
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -17,7 +17,7 @@ func (c *check) forbidsReach() bool {
 // nodes. Each successful login is an error. A login that got no decision from sshd causes only a
 // notice, because such a site may well block SSH connections between its nodes.
 func (c *check) reportForbiddenLogins(all []*login) {
-	defer c.beginCheck(lastverify.CheckForbiddenLogin)()
+	defer c.beginCheck(state.CheckForbiddenLogin)()
 
 	undecided := 0
 	for _, l := range all {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/health"
 	"rolekey/masterd/state"
@@ -12,8 +11,8 @@ import (
 
 // place is where a check has found a problem.
 type place struct {
-	node, peer *state.Node // see lastverify.OpenFinding; either may be nil
-	key        string      // see lastverify.OpenFinding
+	node, peer *state.Node // see state.OpenFinding; either may be nil
+	key        string      // see state.OpenFinding
 
 	// detail replaces the detail of the finding's first subject, unless it is empty.
 	detail string
@@ -22,16 +21,16 @@ type place struct {
 // beginCheck attributes the findings that are added from this call on to the given check, until the
 // returned function is called.
 //
-// Outside such a section, a finding about a node belongs to lastverify.CheckState, and any other finding to
-// lastverify.CheckCluster.
-func (c *check) beginCheck(name lastverify.VerifyCheck) (end func()) {
+// Outside such a section, a finding about a node belongs to state.CheckState, and any other finding to
+// state.CheckCluster.
+func (c *check) beginCheck(name state.VerifyCheck) (end func()) {
 	outer := c.current
 	c.current = name
 	return func() { c.current = outer }
 }
 
 // setCheck attributes f to the given check.
-func (f *Finding) setCheck(name lastverify.VerifyCheck) *Finding {
+func (f *Finding) setCheck(name state.VerifyCheck) *Finding {
 	f.check = name
 	return f
 }
@@ -44,7 +43,7 @@ func (f *Finding) setPeer(peer *state.Node) *Finding {
 	return f
 }
 
-// setKey records that f is about one object only; see lastverify.OpenFinding.Key.
+// setKey records that f is about one object only; see state.OpenFinding.Key.
 func (f *Finding) setKey(key string) {
 	for i := range f.places {
 		f.places[i].key = key
@@ -69,7 +68,7 @@ func (c *check) attributeFindings(ran *evidence) {
 		}
 
 		for _, p := range f.places {
-			e := lastverify.OpenFinding{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: f.Stored}
+			e := state.OpenFinding{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: f.Stored}
 			if p.detail != "" {
 				first := e.Finding.Subjects[0]
 				first.Detail = sanitizeText(p.detail)
@@ -82,7 +81,7 @@ func (c *check) attributeFindings(ran *evidence) {
 }
 
 // listEarlier returns the open findings of earlier runs.
-func (c *check) listEarlier() lastverify.OpenFindings {
+func (c *check) listEarlier() state.OpenFindings {
 	if c.s.LastVerify == nil {
 		return nil
 	}
@@ -90,7 +89,7 @@ func (c *check) listEarlier() lastverify.OpenFindings {
 }
 
 // selectKept returns the open findings of earlier runs whose checks this run has not repeated.
-func (c *check) selectKept(ran *evidence) (kept lastverify.OpenFindings) {
+func (c *check) selectKept(ran *evidence) (kept state.OpenFindings) {
 	for _, e := range c.listEarlier() {
 		if health.IsApplicable(e, c.s) && (c.hasPanicked || !ran.hasRepeated(e)) {
 			kept = append(kept, e)
@@ -100,8 +99,8 @@ func (c *check) selectKept(ran *evidence) (kept lastverify.OpenFindings) {
 }
 
 // reportKept adds a notice if the status will show findings of earlier runs that this report lacks.
-func (c *check) reportKept(kept lastverify.OpenFindings) {
-	var found lastverify.OpenFindings
+func (c *check) reportKept(kept state.OpenFindings) {
+	var found state.OpenFindings
 	for _, f := range c.findings {
 		found = append(found, f.Open...)
 	}
@@ -127,7 +126,7 @@ type link struct{ from, to cluster.NodeID }
 // listOpenLinks returns the tests from a Peer to a Node that led to the open findings of the given check.
 // A run picks its pairs of nodes in turn, and must add these to repeat the check. Tests that need
 // --failing-logins are returned only with that option.
-func (c *check) listOpenLinks(name lastverify.VerifyCheck) (links []link) {
+func (c *check) listOpenLinks(name state.VerifyCheck) (links []link) {
 	if name.NeedsFailingLogins() && !c.opts.FailingLogins {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/readiness"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/roles"
@@ -20,20 +19,20 @@ const failingLogins = `{"failing_logins":true}`
 
 // countOpen verifies, stores the result as the verify job does, and returns the number of open findings of
 // the given check.
-func (f *field) countOpen(check lastverify.VerifyCheck) int {
+func (f *field) countOpen(check state.VerifyCheck) int {
 	f.t.Helper()
 	f.run()
-	var found lastverify.OpenFindings
+	var found state.OpenFindings
 	for _, one := range f.report.Findings {
 		found = append(found, one.Open...)
 	}
-	open, err := lastverify.MergeOpenFindings(f.report.Kept, found)
+	open, err := state.MergeOpenFindings(f.report.Kept, found)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 
-	f.lab.S.LastVerify = &lastverify.VerifyResult{FailedLogins: f.report.Coverage.FailedLogins, Open: open}
-	return len(slices.DeleteFunc(slices.Clone(open), func(e lastverify.OpenFinding) bool { return e.Check != check }))
+	f.lab.S.LastVerify = &state.VerifyResult{FailedLogins: f.report.Coverage.FailedLogins, Open: open}
+	return len(slices.DeleteFunc(slices.Clone(open), func(e state.OpenFinding) bool { return e.Check != check }))
 }
 
 // reset removes all faults and obstacles that the tests in this file cause.
@@ -94,54 +93,54 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 	)
 
 	for _, c := range []struct {
-		check     lastverify.VerifyCheck
+		check     state.VerifyCheck
 		fault     step
 		obstacles []step
 	}{
-		{lastverify.CheckState, func(f *field) { f.at(2).SSHDStopped, f.logins = true, nil }, nil},
-		{lastverify.CheckKeyCopies, copyKey, []step{tellOf(2, func(facts *rpc.NodeFacts) { facts.Unsearched = []string{"/root"} })}},
-		{lastverify.CheckAuthorizedKeys, func(f *field) { f.at(2).Foreign = []string{"SHA256:a"} }, []step{
+		{state.CheckState, func(f *field) { f.at(2).SSHDStopped, f.logins = true, nil }, nil},
+		{state.CheckKeyCopies, copyKey, []step{tellOf(2, func(facts *rpc.NodeFacts) { facts.Unsearched = []string{"/root"} })}},
+		{state.CheckAuthorizedKeys, func(f *field) { f.at(2).Foreign = []string{"SHA256:a"} }, []step{
 			func(f *field) { f.at(2).Authorized, f.at(2).BlockFaults = nil, refuseLogins("unreadable") },
 		}},
-		{lastverify.CheckMasterd, func(f *field) { f.at(2).Client = f.at(3).Client }, []step{lock, func(f *field) { f.at(2).Client = nil }}},
+		{state.CheckMasterd, func(f *field) { f.at(2).Client = f.at(3).Client }, []step{lock, func(f *field) { f.at(2).Client = nil }}},
 		{
-			lastverify.CheckCandidate,
+			state.CheckCandidate,
 			tellOf(2, func(facts *rpc.NodeFacts) {
 				facts.StartFiles.Faults = []readiness.FileFault{{Kind: readiness.KindKeyring}}
 			}),
 			[]step{lock, tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Unchecked = "timed out" })},
 		},
 		{
-			lastverify.CheckMachine,
+			state.CheckMachine,
 			tellOf(2, func(facts *rpc.NodeFacts) { facts.Machine = []rpc.CheckFinding{{Check: rpc.CheckFiles, Text: "wrong"}} }),
 			[]step{tellOf(2, func(facts *rpc.NodeFacts) { facts.MachineUnchecked = true })},
 		},
 		{
-			lastverify.CheckDerivedFiles,
+			state.CheckDerivedFiles,
 			tellOf(2, func(facts *rpc.NodeFacts) { facts.Files["ssconf_master_node"] = cluster.Digest{2} }),
 			[]step{tellOf(2, func(facts *rpc.NodeFacts) { facts.Unsaved = []string{"full"} })},
 		},
 		{
-			lastverify.CheckHooks,
+			state.CheckHooks,
 			func(f *field) {
 				f.scripts = hooks.Report{{Node: statetest.Name(2), HookResult: rpc.HookResult{Status: rpc.HookRefused}}}
 			},
 			[]step{func(f *field) { f.scripts = hooks.Report{{Node: statetest.Name(2), Unasked: "timed out"}} }},
 		},
-		{lastverify.CheckOwnSSHD, func(f *field) { f.takesAll, f.opts = map[cluster.NodeID]bool{node2: true}, `{}` }, []step{func(f *field) {
+		{state.CheckOwnSSHD, func(f *field) { f.takesAll, f.opts = map[cluster.NodeID]bool{node2: true}, `{}` }, []step{func(f *field) {
 			f.ownSSHD = func(_ cluster.NodeID, _ rpc.OwnSSHDProbe, r *rpc.OwnSSHDResult) {
 				*r = rpc.OwnSSHDResult{Error: "timed out"}
 			}
 		}}},
-		{lastverify.CheckUnknownKey, func(f *field) { f.takesAll = map[cluster.NodeID]bool{node2: true} }, []step{plain, noLogins}},
-		{lastverify.CheckUnknownKey, answerProbes(cluster.CodeNotInMap, rpc.LoginAdmitted), []step{
+		{state.CheckUnknownKey, func(f *field) { f.takesAll = map[cluster.NodeID]bool{node2: true} }, []step{plain, noLogins}},
+		{state.CheckUnknownKey, answerProbes(cluster.CodeNotInMap, rpc.LoginAdmitted), []step{
 			plain, stopNode(4), answerProbes(cluster.CodeNotInMap, rpc.LoginUndecided),
 		}},
-		{lastverify.CheckRefusedCalls, answerProbes(rpc.ProbeServed, rpc.LoginRefused), []step{stopNode(4), answerProbes(cluster.CodeBusy, rpc.LoginRefused)}},
-		{lastverify.CheckRefusedCalls, func(f *field) { f.gullible = map[cluster.NodeID]bool{node2: true} }, nil},
-		{lastverify.CheckLogin, failLogins(0, 2), []step{noLogins}},
-		{lastverify.CheckFailedLogins, failLogins(2, 4), []step{stopNode(4)}},
-		{lastverify.CheckConnection, func(f *field) {
+		{state.CheckRefusedCalls, answerProbes(rpc.ProbeServed, rpc.LoginRefused), []step{stopNode(4), answerProbes(cluster.CodeBusy, rpc.LoginRefused)}},
+		{state.CheckRefusedCalls, func(f *field) { f.gullible = map[cluster.NodeID]bool{node2: true} }, nil},
+		{state.CheckLogin, failLogins(0, 2), []step{noLogins}},
+		{state.CheckFailedLogins, failLogins(2, 4), []step{stopNode(4)}},
+		{state.CheckConnection, func(f *field) {
 			f.connects = func(from, to cluster.NodeID) (rpc.ProbeReply, error) {
 				return rpc.ProbeReply{MasterdError: map[bool]string{true: "no route"}[from == node2 && to == statetest.ID(3)]}, nil
 			}
@@ -164,7 +163,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 					f.opts = allPairs
 					obstacle(f)
 					f.countOpen(c.check)
-					if !slices.ContainsFunc(f.report.Kept, func(e lastverify.OpenFinding) bool { return e.Check == c.check }) || !f.hasLine("Not checked again") {
+					if !slices.ContainsFunc(f.report.Kept, func(e state.OpenFinding) bool { return e.Check == c.check }) || !f.hasLine("Not checked again") {
 						t.Fatalf("obstacle %d: the finding has ended, or the report does not say that it stays: %q", i, f.lines)
 					}
 				}
@@ -190,15 +189,15 @@ func TestWhatEndsAFindingWithoutItsCheck(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		check         lastverify.VerifyCheck
+		check         state.VerifyCheck
 		node          int
 		fault, change func(*field)
 		want          int
 	}{
-		"nothing":                    {lastverify.CheckLogin, 4, failLogins(0, 4), func(*field) {}, 1},
-		"a removal":                  {lastverify.CheckLogin, 4, failLogins(0, 4), remove(4), 0},
-		"no logins between nodes":    {lastverify.CheckLogin, 4, failLogins(0, 4), func(f *field) { f.setReach(cluster.ReachNone) }, 0},
-		"the removal of the witness": {lastverify.CheckUnknownKey, 2, openToNode4, remove(4), 1},
+		"nothing":                    {state.CheckLogin, 4, failLogins(0, 4), func(*field) {}, 1},
+		"a removal":                  {state.CheckLogin, 4, failLogins(0, 4), remove(4), 0},
+		"no logins between nodes":    {state.CheckLogin, 4, failLogins(0, 4), func(f *field) { f.setReach(cluster.ReachNone) }, 0},
+		"the removal of the witness": {state.CheckUnknownKey, 2, openToNode4, remove(4), 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newField(t)
@@ -224,7 +223,7 @@ func TestPartialSearchEndsItsOwnFinding(t *testing.T) {
 	f := newField(t)
 	for _, copies := range [][]rpc.KeyCopy{{{Path: "/root/id"}}, nil} {
 		tellOf(2, func(facts *rpc.NodeFacts) { facts.Copies, facts.Unsearched = copies, []string{"/root"} })(f)
-		if got := f.countOpen(lastverify.CheckKeyCopies); got != len(copies) {
+		if got := f.countOpen(state.CheckKeyCopies); got != len(copies) {
 			t.Errorf("got %d findings, want %d", got, len(copies))
 		}
 	}
@@ -240,20 +239,20 @@ func TestStrayLinesEndNodeByNode(t *testing.T) {
 
 	line := []rpc.RootKey{{Key: key, File: "keys", Line: 1}}
 	f.rootKeys = map[cluster.NodeID][]rpc.RootKey{statetest.ID(2): line, statetest.ID(4): line}
-	if got := f.countOpen(lastverify.CheckRootKeys); got != 2 {
+	if got := f.countOpen(state.CheckRootKeys); got != 2 {
 		t.Fatalf("got %d open findings, want one for each node", got)
 	}
 
 	f.reset()
 	stopNode(4)(f)
-	f.countOpen(lastverify.CheckRootKeys)
+	f.countOpen(state.CheckRootKeys)
 	const want = "in lines that Rolekey did not write: line 1 of keys on node4.lab.test"
 	if kept := f.report.Kept; len(kept) != 1 || kept[0].Finding.Subjects[0].Detail != want {
 		t.Errorf("got %+v, want only %q", kept, want)
 	}
 
 	f.reset()
-	if got := f.countOpen(lastverify.CheckRootKeys); got != 0 {
+	if got := f.countOpen(state.CheckRootKeys); got != 0 {
 		t.Errorf("got %d open findings after both nodes were checked, want none", got)
 	}
 }

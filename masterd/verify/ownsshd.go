@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/lists"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -29,7 +28,7 @@ type ownOffer struct {
 // the node accepted in an earlier run is always tested.
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	barred := c.listBarred()
-	accepted := c.listOpenLinks(lastverify.CheckOwnSSHD)
+	accepted := c.listOpenLinks(state.CheckOwnSSHD)
 	each := min(len(barred), 1)
 	if c.opts.AllPairs {
 		each = min(len(barred), rpc.MaxProbeTargets)
@@ -85,7 +84,7 @@ func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
 // authorized_keys line with from= could refuse the key over loopback and still accept it from
 // elsewhere.
 func (c *check) reportOwnOffers(all []*ownOffer) {
-	defer c.beginCheck(lastverify.CheckOwnSSHD)()
+	defer c.beginCheck(state.CheckOwnSSHD)()
 
 	var unasked []string
 	var why string

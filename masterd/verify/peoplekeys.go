@@ -11,7 +11,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
@@ -180,7 +179,7 @@ func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 		setCause(text, foreign+safetext.JoinNames(places, finding.MaxNamed))
 	f.setRemedies(RepairNone, giveAdvice("remove these lines on the nodes"), runInCluster("gnt-cluster admin found").WithCondition("to list all of them"))
 
-	f.setCheck(lastverify.CheckRootKeys).places = nil
+	f.setCheck(state.CheckRootKeys).places = nil
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
 		f.places = append(f.places, place{
 			node:   c.s.NodeByName(cluster.Name(name)),

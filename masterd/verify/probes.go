@@ -11,7 +11,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -79,7 +78,7 @@ func (c *check) reportRejections(a *attempts) {
 			if f.code == CodeNodeRPC {
 				text = "noded does not answer the test of its refusals"
 			}
-			c.reportNode(n, f.code, "%s", f.text).groupUnder(text).setCheck(lastverify.CheckRefusedCalls)
+			c.reportNode(n, f.code, "%s", f.text).groupUnder(text).setCheck(state.CheckRefusedCalls)
 		}
 	})
 
@@ -156,7 +155,7 @@ func (c *check) planProbes() []*peerProbe {
 		}
 	}
 
-	for _, l := range slices.Concat(c.listOpenLinks(lastverify.CheckRefusedCalls), c.listOpenLinks(lastverify.CheckUnknownKey)) {
+	for _, l := range slices.Concat(c.listOpenLinks(state.CheckRefusedCalls), c.listOpenLinks(state.CheckUnknownKey)) {
 		from, to := c.s.Node(l.from), c.s.Node(l.to)
 		isPlanned := slices.ContainsFunc(all, func(p *peerProbe) bool { return p.from == from && p.to == to })
 		if !isPlanned && canProbe(from) && slices.Contains(nodes, to) {
@@ -273,7 +272,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 		if !c.acceptsAnyKey[p.to.UUID] {
 			c.acceptsAnyKey[p.to.UUID] = true
 			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
-				setCheck(lastverify.CheckUnknownKey).
+				setCheck(state.CheckUnknownKey).
 				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
@@ -295,7 +294,7 @@ func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *
 		own = "the master's own attempts there were refused"
 	}
 	f := c.reportNode(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own).
-		groupUnder("another node says that it does not refuse what it must").setCheck(lastverify.CheckRefusedCalls).setPeer(p.from)
+		groupUnder("another node says that it does not refuse what it must").setCheck(state.CheckRefusedCalls).setPeer(p.from)
 	f.setRemedies(RepairNone,
 		giveAdvice("either %s or %s is compromised or defective: compare their programs with those of the other nodes", p.to.Name, p.from.Name),
 		giveAdvice("the audit log of %s shows with request id %s what it refused", p.to.Name, c.id),

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/health"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -40,7 +39,7 @@ func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Find
 // checkIssued checks the certificates in the state, whether or not their nodes answer, and
 // reports nodes that a renewal has not reached.
 func (c *check) checkIssued() {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	for _, n := range c.s.SortedNodes() {
 		if cert, err := x509.ParseCertificate(n.Certs.Candidate); n.Keys != nil && err == nil && !n.Flags.Offline {

@@ -7,7 +7,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -101,7 +100,7 @@ func (c *check) reportSharedKeys(k *strayKeys) {
 				nodes = append(nodes, p.node)
 			}
 		}
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).setCheck(lastverify.CheckRootKeys).setNodes(nodes).
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).setCheck(state.CheckRootKeys).setNodes(nodes).
 			setRemedy(RepairNone, "delete the private key on the nodes in scopes, and remove its lines on the others")
 	}
 }

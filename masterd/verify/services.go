@@ -8,7 +8,6 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
@@ -18,7 +17,7 @@ import (
 // checkServices compares r, the report of node n about its services' files and units, with what the
 // node's grants specify.
 func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc.GrantsReport) {
-	defer c.beginCheck(lastverify.CheckServices)()
+	defer c.beginCheck(state.CheckServices)()
 
 	list := c.s.GrantsOf(n.UUID)
 	told := len(c.findings)

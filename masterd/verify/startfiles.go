@@ -3,7 +3,6 @@ package verify
 import (
 	"slices"
 
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
@@ -53,14 +52,14 @@ func (c *check) reportStartFiles(n *state.Node) {
 }
 
 // chooseStartCheck returns the check that finds a fault of the given kind on n.
-func chooseStartCheck(n *state.Node, kind readiness.FileKind) lastverify.VerifyCheck {
+func chooseStartCheck(n *state.Node, kind readiness.FileKind) state.VerifyCheck {
 	switch {
 	case kind == readiness.KindNodeFile, kind == readiness.KindForeign, kind == readiness.KindConfig:
-		return lastverify.CheckFiles
+		return state.CheckFiles
 	case kind == readiness.KindWiped, kind == readiness.KindFolder, !n.Flags.MasterCandidate:
-		return lastverify.CheckMasterd
+		return state.CheckMasterd
 	}
-	return lastverify.CheckCandidate
+	return state.CheckCandidate
 }
 
 func (c *check) listStartRemedies(kind readiness.FileKind) []finding.Remedy {

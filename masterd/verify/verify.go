@@ -19,7 +19,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
@@ -120,9 +119,9 @@ type check struct {
 // reported holds the findings and notices that a run has produced so far.
 type reported struct {
 	findings  []*Finding
-	current   lastverify.VerifyCheck // the check to which new findings belong; see beginCheck
-	pending   *Finding               // the most recent finding, if it has not been written yet
-	counts    map[string]int         // number of findings per severity and object
+	current   state.VerifyCheck // the check to which new findings belong; see beginCheck
+	pending   *Finding          // the most recent finding, if it has not been written yet
+	counts    map[string]int    // number of findings per severity and object
 	causes    []cause
 	notices   finding.List
 	repeats   map[string]int // number of lines per cause
@@ -252,7 +251,7 @@ func (c *check) reportNode(n *state.Node, code, format string, args ...any) *Fin
 
 // checkConfig checks that the replicated state is consistent and matches the map.
 func (c *check) checkConfig(ctx context.Context) {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	c.writeSection("Verifying cluster config")
 	c.awaitPublished(ctx)

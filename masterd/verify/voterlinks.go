@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -44,7 +43,7 @@ func (c *check) hasWorkingMasterd(id cluster.NodeID) bool {
 // reportVoterLinks warns of each voter that cannot connect to another voter. This is not an error,
 // because the cluster works for as long as its master does.
 func (c *check) reportVoterLinks(all []*inboundProbe) {
-	defer c.beginCheck(lastverify.CheckConnection)()
+	defer c.beginCheck(state.CheckConnection)()
 
 	var unasked []string
 	for _, p := range all {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
 	"rolekey/masterd/roles"
@@ -16,7 +15,7 @@ import (
 // checkVoters checks that raft's members match the candidates and voters in the map, and that each
 // candidate is able to take part in raft.
 func (c *check) checkVoters(ctx context.Context) {
-	defer c.beginCheck(lastverify.CheckCluster)()
+	defer c.beginCheck(state.CheckCluster)()
 
 	c.writeSection("Verifying voters")
 	v := c.awaitVoters(ctx)

@@ -57,7 +57,7 @@ func IdentifyInstallation(node cluster.NodeID, incarnation uint64) string {
 // The ID is derived from the node's ID and the incarnation (installation number) that the node had on
 // the old machine. The cluster state stores the result, so the hashed text must not change.
 //
-// Only the state assigns this ID. Other code looks it up with package masterd/internal/machines.
+// Only the state assigns this ID. Other code looks it up with package masterd/state.
 func DeriveMachineID(node cluster.NodeID, incarnation uint64) cluster.NodeID {
 	sum := cluster.DigestOf(fmt.Appendf(nil, "replaced machine %s %d", node, incarnation))
 	return cluster.NodeID(sum[:len(node)])

@@ -1,7 +1,7 @@
 // Package agreement asserts that a failure which another command reports also appears in
 // gnt-cluster status, on the status page and in the metric rolekey_health, without a verify.
 //
-// Tests call it through the method WantAgreement of vcluster.Cluster, kit.World or machines.Machine.
+// Tests call it through the method WantAgreement of vcluster.Cluster, kit.World or state.Machine.
 package agreement
 
 import (

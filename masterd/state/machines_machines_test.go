@@ -1,11 +1,10 @@
-package machines
+package state
 
 import (
 	"testing"
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
@@ -15,15 +14,15 @@ func TestOnlyAReplacedMachineHasItsOwnID(t *testing.T) {
 	own := remaining.DeriveMachineID(node, 1)
 
 	for name, c := range map[string]struct {
-		edit func(*state.State)
+		edit func(*State)
 		want cluster.NodeID
 	}{
-		"added again on the same machine": {func(*state.State) {}, node},
-		"with a tombstone":                {func(s *state.State) { s.Removed = []state.Tombstone{{UUID: own}} }, own},
-		"with a record":                   {func(s *state.State) { s.Revocations.Machines = []state.RemovedMachine{{Node: own}} }, own},
+		"added again on the same machine": {func(*State) {}, node},
+		"with a tombstone":                {func(s *State) { s.Removed = []Tombstone{{UUID: own}} }, own},
+		"with a record":                   {func(s *State) { s.Revocations.Machines = []RemovedMachine{{Node: own}} }, own},
 	} {
-		s := state.New()
-		s.Nodes[node] = &state.Node{UUID: node, Incarnation: 2}
+		s := New()
+		s.Nodes[node] = &Node{UUID: node, Incarnation: 2}
 		c.edit(s)
 
 		if id, isReplaced := former.Locate(s); id != c.want || isReplaced != (c.want == own) {

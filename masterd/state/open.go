@@ -1,4 +1,4 @@
-package lastverify
+package state
 
 import (
 	"cmp"

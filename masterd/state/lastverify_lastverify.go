@@ -6,7 +6,8 @@
 // node is removed or added again. So a run passes on the earlier findings whose checks it has not made.
 //
 // The types are a stored format. The package is pure.
-package lastverify
+
+package state
 
 import (
 	"net/netip"
