@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/masterd/ops"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 )
 
 // api holds the backend and the caches that the request handlers share.
@@ -51,8 +51,8 @@ func buildRouter(a *api, identify func(*http.Request) (Caller, error), record fu
 		r.Handle(path, h).Methods(http.MethodGet)
 	}
 
-	r.Handle("/ui", http.RedirectHandler(ui.Prefix, http.StatusPermanentRedirect)).Methods(http.MethodGet)
-	r.PathPrefix(ui.Prefix).Handler(a.statusPage(gate)).Methods(http.MethodGet)
+	r.Handle("/ui", http.RedirectHandler(statuspage.Prefix, http.StatusPermanentRedirect)).Methods(http.MethodGet)
+	r.PathPrefix(statuspage.Prefix).Handler(a.statusPage(gate)).Methods(http.MethodGet)
 
 	for _, path := range unsupportedPaths {
 		r.Handle(path, gate.protectHandler(cluster.PermissionRead, foreignResource))

@@ -11,17 +11,17 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/redact"
 	"rolekey/masterd/state"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 	"rolekey/rpc"
 )
 
 // statusPage returns the handler that serves the web status page to callers with read permission.
 func (a *api) statusPage(g *gate) http.Handler {
-	page := ui.New(ui.NewFeed((&pageSource{api: a}).collectFacts), func(r *http.Request) cluster.Permission { return getCaller(r).Permission })
+	page := statuspage.New(statuspage.NewFeed((&pageSource{api: a}).collectFacts), func(r *http.Request) cluster.Permission { return getCaller(r).Permission })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
-		ui.Protect(w.Header())
+		statuspage.Protect(w.Header())
 
 		serve, needs := page.ServeHTTP, cluster.PermissionRead
 		if r.URL.Path == pageRootAccess && r.Method == http.MethodGet {
@@ -29,7 +29,7 @@ func (a *api) statusPage(g *gate) http.Handler {
 		}
 
 		r, err := authorizeRequest(r, g.identify, needs)
-		if err == nil && !ui.Wanted(r) {
+		if err == nil && !statuspage.Wanted(r) {
 			err = errCrossSite
 		}
 
@@ -48,7 +48,7 @@ func (a *api) statusPage(g *gate) http.Handler {
 // pageRootAccess is the path from which the status page fetches who has root access to a node. It lies
 // under the page's own path, because browsers automatically resend the page's login credentials only
 // for such paths.
-const pageRootAccess = ui.Prefix + "root-access"
+const pageRootAccess = statuspage.Prefix + "root-access"
 
 // serveRootAccess responds to the status page's query for who has root access to a node.
 func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
 func serveUnavailable(w http.ResponseWriter, r *http.Request, err error) bool {
 	code := cluster.CodeOf(err)
 	unknown := code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeMapStale
-	return unknown && ui.Wanted(r) && ui.ServeUnavailable(w, r, ui.Trouble{Message: err.Error(), Hint: cluster.HintOf(err)})
+	return unknown && statuspage.Wanted(r) && statuspage.ServeUnavailable(w, r, statuspage.Trouble{Message: err.Error(), Hint: cluster.HintOf(err)})
 }
 
 // isLoginPrompt reports whether a request was refused because it has no login at all. Each
@@ -102,21 +102,21 @@ const (
 )
 
 // pageSource collects the data for the status page, without contacting any node. It needs no lock,
-// because ui.Feed never calls it concurrently.
+// because statuspage.Feed never calls it concurrently.
 type pageSource struct {
 	*api
 	events []json.RawMessage
 	read   time.Time
 }
 
-func (p *pageSource) collectFacts() (*ui.Facts, error) {
+func (p *pageSource) collectFacts() (*statuspage.Facts, error) {
 	s, err := p.b.State()
 	if err != nil {
 		return nil, err
 	}
 
 	h := p.b.AssessHealth(s)
-	f := &ui.Facts{
+	f := &statuspage.Facts{
 		State:       s,
 		Self:        p.b.Self(),
 		Now:         p.now(),
@@ -134,15 +134,15 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 
 // listConnections returns up to pageConnections of root's SSH connections, as the nodes last reported
 // them. It returns nil if this candidate does not have these reports.
-func (p *pageSource) listConnections(s *state.State) *ui.Connections {
+func (p *pageSource) listConnections(s *state.State) *statuspage.Connections {
 	all, oldest, ok := p.b.RecallSessions(s)
 	if !ok {
 		return nil
 	}
 
-	out := &ui.Connections{List: []ui.Connection{}, Unknown: []cluster.Name{}, More: max(0, len(all.Sessions)-pageConnections), AsOf: oldest.UTC()}
+	out := &statuspage.Connections{List: []statuspage.Connection{}, Unknown: []cluster.Name{}, More: max(0, len(all.Sessions)-pageConnections), AsOf: oldest.UTC()}
 	for _, c := range all.Sessions[:len(all.Sessions)-out.More] {
-		out.List = append(out.List, ui.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.DescribeOrigin(), Since: c.Since})
+		out.List = append(out.List, statuspage.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.DescribeOrigin(), Since: c.Since})
 	}
 
 	for _, problem := range all.Problems {

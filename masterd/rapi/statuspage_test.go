@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 )
 
 // page asks for a part of the status page. openapi.yaml does not describe it.
@@ -70,7 +70,7 @@ func TestStatusPageIsGuarded(t *testing.T) {
 		t.Errorf("a file that is not there: %d", w.Code)
 	}
 	for user, people := range map[string]bool{"reader": false, "admin": true} {
-		var s ui.Status
+		var s statuspage.Status
 		if err := json.Unmarshal(r.page("GET", "/ui/status", user).Body.Bytes(), &s); err != nil {
 			t.Fatal(err)
 		}

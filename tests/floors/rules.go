@@ -73,7 +73,7 @@ var layers = map[string][]layer{
 		{
 			name: "API",
 			packages: []string{
-				"masterd/rapi/...", "masterd", "masterd/ui", "masterd/ops",
+				"masterd/rapi/...", "masterd", "masterd/statuspage", "masterd/ops",
 				"masterd/ops",
 			},
 			why: "the API checks requests and stores jobs, and does not run them",
@@ -168,7 +168,7 @@ var restrictions = []restriction{
 		why:       "it creates or replaces the state without a majority",
 	},
 	{
-		packages:  []string{"masterd/keyserver", "masterd/peers", "masterd/rapi", "masterd", "masterd/ui"},
+		packages:  []string{"masterd/keyserver", "masterd/peers", "masterd/rapi", "masterd", "masterd/statuspage"},
 		importers: []string{"masterd"},
 		why:       "only the daemon decides what it serves to the network",
 	},

@@ -21,7 +21,7 @@ import (
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 )
 
 // site is a candidate without a cluster, whose page a browser can show.
@@ -101,22 +101,22 @@ func TestPageWithoutMaster(t *testing.T) {
 
 // crowd serves the page with the data of a thousand nodes, of which one is silent.
 func crowd(t *testing.T) string {
-	s := ui.Status{
-		Now: time.Now(), Cluster: "lab.test", Self: "node1.lab.test", Master: &ui.Place{Name: "node1.lab.test"}, Leads: true,
-		Level: ui.LevelError, Headline: "node501.lab.test does not answer.", Map: ui.Spread{Version: "1.1000", Have: 999, Of: 1000},
-		Problems: []ui.Problem{{Level: ui.LevelError, Text: "node501.lab.test does not answer."}}, Jobs: []ui.Job{}, Grants: []ui.Grant{},
-		People: []ui.Person{}, Connections: &ui.Connections{
-			List: []ui.Connection{{Node: "node2.lab.test", Who: "person alice", From: "192.0.2.7", Since: time.Now()}}, Unknown: []cluster.Name{"node501.lab.test"},
+	s := statuspage.Status{
+		Now: time.Now(), Cluster: "lab.test", Self: "node1.lab.test", Master: &statuspage.Place{Name: "node1.lab.test"}, Leads: true,
+		Level: statuspage.LevelError, Headline: "node501.lab.test does not answer.", Map: statuspage.Spread{Version: "1.1000", Have: 999, Of: 1000},
+		Problems: []statuspage.Problem{{Level: statuspage.LevelError, Text: "node501.lab.test does not answer."}}, Jobs: []statuspage.Job{}, Grants: []statuspage.Grant{},
+		People: []statuspage.Person{}, Connections: &statuspage.Connections{
+			List: []statuspage.Connection{{Node: "node2.lab.test", Who: "person alice", From: "192.0.2.7", Since: time.Now()}}, Unknown: []cluster.Name{"node501.lab.test"},
 		},
 	}
 	lease := time.Now().Add(time.Minute)
 	for i := range 1000 {
-		n := ui.Node{Name: statetest.Name(i + 1), State: "is up to date", Level: ui.LevelOK, Map: "1.1000", Lease: &lease}
+		n := statuspage.Node{Name: statetest.Name(i + 1), State: "is up to date", Level: statuspage.LevelOK, Map: "1.1000", Lease: &lease}
 		if i < 5 {
 			n.Role = cluster.RoleCandidate
 		}
 		if i == 500 {
-			n.State, n.Level = "does not answer", ui.LevelError
+			n.State, n.Level = "does not answer", statuspage.LevelError
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
@@ -124,7 +124,7 @@ func crowd(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := ui.New(nil, nil)
+	page := statuspage.New(nil, nil)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/ui/events" {
 			page.ServeHTTP(w, r)

@@ -18,7 +18,7 @@ import (
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -36,25 +36,25 @@ type healthFault struct {
 	within time.Duration                       // the master knows it then
 
 	health string // in the list of nodes and in the metrics
-	level  ui.Level
+	level  statuspage.Level
 	page   string   // follows the node's name
 	alerts []string // without the prefix Rolekey
 	verify string   // the worst mark of a line about the node; NOTICE: a line about the cluster
 }
 
 var healthFaults = []healthFault{
-	{"noded has ended", false, stopNode, 3 * time.Second, "unreachable", ui.LevelError, "does not answer", []string{"NodeDown"}, "ERROR"},
-	{"a node is cut off", false, cutNode, 26 * time.Second, "unreachable", ui.LevelError, "does not answer", []string{"NodeDown"}, "ERROR"},
-	{"a voter loses power", true, powerOff, 8 * time.Second, "unreachable", ui.LevelError, "does not answer", []string{"NodeDown", "VoterDown"}, "ERROR"},
-	{"a voter's masterd has ended", true, stopMasterd, 4 * time.Second, "masterd-down", ui.LevelError, "has no working masterd", []string{"NodeUnhealthy", "VoterDown"}, "ERROR"},
-	{"the keys cannot be written", false, blockKeys, nextBeacon, "cannot-write", ui.LevelError, "cannot write its SSH keys", []string{"CannotWrite"}, "ERROR"},
-	{"a clock is ahead", false, stepClock, nextBeacon, "stale", ui.LevelError, "does not trust its map", []string{"NodeUnhealthy", "Stale"}, "ERROR"},
-	{"a voter's disk is full", true, fillDisk, 30 * time.Second, "cannot-store", ui.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
-	{"an idle voter's disk is read-only", true, protectDisk, 45 * time.Second, "cannot-store", ui.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
-	{"a node is set offline", false, setOffline, 0, "offline", ui.LevelWarning, "is set offline", nil, "NOTICE"},
-	{"root denies a person", false, denyPerson, nextBeacon, "denying", ui.LevelWarning, "denies people locally", []string{"NodeUnhealthy"}, "WARNING"},
-	{"grants are withheld", false, withholdGrants, time.Second, "grants-withheld", ui.LevelWarning, "waits for root to confirm its grants", []string{"NodeUnhealthy", "RemainingAccessListed"}, "WARNING"},
-	{"a voter is locked", true, lockNode, 8 * time.Second, "locked", ui.LevelError, "is locked", []string{"Locked"}, "ERROR"},
+	{"noded has ended", false, stopNode, 3 * time.Second, "unreachable", statuspage.LevelError, "does not answer", []string{"NodeDown"}, "ERROR"},
+	{"a node is cut off", false, cutNode, 26 * time.Second, "unreachable", statuspage.LevelError, "does not answer", []string{"NodeDown"}, "ERROR"},
+	{"a voter loses power", true, powerOff, 8 * time.Second, "unreachable", statuspage.LevelError, "does not answer", []string{"NodeDown", "VoterDown"}, "ERROR"},
+	{"a voter's masterd has ended", true, stopMasterd, 4 * time.Second, "masterd-down", statuspage.LevelError, "has no working masterd", []string{"NodeUnhealthy", "VoterDown"}, "ERROR"},
+	{"the keys cannot be written", false, blockKeys, nextBeacon, "cannot-write", statuspage.LevelError, "cannot write its SSH keys", []string{"CannotWrite"}, "ERROR"},
+	{"a clock is ahead", false, stepClock, nextBeacon, "stale", statuspage.LevelError, "does not trust its map", []string{"NodeUnhealthy", "Stale"}, "ERROR"},
+	{"a voter's disk is full", true, fillDisk, 30 * time.Second, "cannot-store", statuspage.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
+	{"an idle voter's disk is read-only", true, protectDisk, 45 * time.Second, "cannot-store", statuspage.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
+	{"a node is set offline", false, setOffline, 0, "offline", statuspage.LevelWarning, "is set offline", nil, "NOTICE"},
+	{"root denies a person", false, denyPerson, nextBeacon, "denying", statuspage.LevelWarning, "denies people locally", []string{"NodeUnhealthy"}, "WARNING"},
+	{"grants are withheld", false, withholdGrants, time.Second, "grants-withheld", statuspage.LevelWarning, "waits for root to confirm its grants", []string{"NodeUnhealthy", "RemainingAccessListed"}, "WARNING"},
+	{"a voter is locked", true, lockNode, 8 * time.Second, "locked", statuspage.LevelError, "is locked", []string{"Locked"}, "ERROR"},
 }
 
 // ward is the cluster in which the faults happen, one after another.
@@ -199,7 +199,7 @@ func (w *ward) checkFault(f healthFault) {
 	w.Await(time.Second, func() error { return master.checkPage(f.level, string(n.Name)+": "+f.page) })
 	w.WantAgreement(agreement.Failure{Code: finding.Code(f.health), Node: n.Short()})
 	w.checkVerify(n, f.verify)
-	if f.level == ui.LevelError {
+	if f.level == statuspage.LevelError {
 		f.alerts = append(slices.Clone(f.alerts), "StatusError")
 	}
 	samples := w.recordAlerts(f.name, f.alerts...)
@@ -226,7 +226,7 @@ func (w *ward) checkHealthy() error {
 	for _, n := range w.Nodes {
 		err = errors.Join(err, master.checkListed(n, "ok"))
 	}
-	return errors.Join(err, master.checkPage(ui.LevelOK, "All is well"))
+	return errors.Join(err, master.checkPage(statuspage.LevelOK, "All is well"))
 }
 
 func (w *ward) checkVerify(n *Node, mark string) {
@@ -261,14 +261,14 @@ func (w *ward) recordAlerts(name string, want ...string) []string {
 // checkLastVerify: an error that only verify finds raises an alert. These nodes have no sshd.
 func (w *ward) checkLastVerify() {
 	w.Do(Change{ID: opcode.ClusterVerify})
-	w.Await(Limit, func() error { return w.Master().checkPage(ui.LevelError, "(last verify)") })
+	w.Await(Limit, func() error { return w.Master().checkPage(statuspage.LevelError, "(last verify)") })
 	w.recordAlerts("an error of verify", "StatusError")
 }
 
 // checkNonMaster: a candidate that is not the master does not know, and so is not green.
 func (w *ward) checkNonMaster() {
 	n := w.other()
-	w.must(errors.Join(n.checkListed(w.Node(4), "unknown"), n.checkPage(ui.LevelPartial, "is the master")))
+	w.must(errors.Join(n.checkListed(w.Node(4), "unknown"), n.checkPage(statuspage.LevelPartial, "is the master")))
 }
 
 // checkNoMaster: with two of three voters stopped, the third one serves a page that says so.
@@ -296,12 +296,12 @@ func (w *ward) checkRemainingAccess() {
 	n.Stop()
 	w.Must(Change{ID: opcode.NodeSetParams, Node: string(demoted.Name), MasterCandidate: new(false), Force: true})
 	w.Await(Limit, func() error {
-		return master.checkRemainingShown(ui.LevelError, n)
+		return master.checkRemainingShown(statuspage.LevelError, n)
 	})
 	w.recordAlerts("open access", "Behind", "NodeDown", "RemainingAccess", "StatusError")
 	w.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true)})
 	w.Await(Limit, func() error {
-		return master.checkRemainingShown(ui.LevelWarning, n)
+		return master.checkRemainingShown(statuspage.LevelWarning, n)
 	})
 	w.recordAlerts("access on an offline node", "RemainingAccessListed")
 	n.Start()

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 	"rolekey/tests/kit/promql"
 )
 
@@ -47,8 +47,8 @@ func (n *Node) checkListed(of *Node, want string) error {
 
 // checkPage returns nil if the node's status page has this level, and one problem or its first
 // line has the text.
-func (n *Node) checkPage(level ui.Level, text string) error {
-	s, err := readJSON[ui.Status](n, "/ui/status")
+func (n *Node) checkPage(level statuspage.Level, text string) error {
+	s, err := readJSON[statuspage.Status](n, "/ui/status")
 	if err == nil && (s.Level != level || !strings.Contains(fmt.Sprint(s.Headline, s.Problems), text)) {
 		err = fmt.Errorf("the page is %s and says %q %v %v, want %s and %q", s.Level, s.Headline, s.Problems, s.Remaining, level, text)
 	}
@@ -57,9 +57,9 @@ func (n *Node) checkPage(level ui.Level, text string) error {
 
 // checkRemainingShown returns nil if the node's status page has this level, and says that revoked
 // access may still work on another node.
-func (n *Node) checkRemainingShown(level ui.Level, on *Node) error {
-	s, err := readJSON[ui.Status](n, "/ui/status")
-	isShown := func(p ui.Problem) bool {
+func (n *Node) checkRemainingShown(level statuspage.Level, on *Node) error {
+	s, err := readJSON[statuspage.Status](n, "/ui/status")
+	isShown := func(p statuspage.Problem) bool {
 		return strings.Contains(p.Text, string(on.Name)) && strings.Contains(p.Text, "may still work")
 	}
 	if err == nil && (s.Level != level || !slices.ContainsFunc(s.Problems, isShown)) {

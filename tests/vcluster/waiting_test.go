@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -156,7 +156,7 @@ func TestRotationIsNamedOnlyByItsCause(t *testing.T) {
 }
 
 // checkSurfaces checks all that shows the waiting rotation of the manual authority.
-func (w *waiter) checkSurfaces(mark string, level ui.Level, alerts ...string) {
+func (w *waiter) checkSurfaces(mark string, level statuspage.Level, alerts ...string) {
 	w.t.Helper()
 	w.Await(Limit, func() error { return w.Master().checkPage(level, "authority outside: the rotation") })
 	w.WantAgreement(agreement.Failure{Code: "rotation", Text: "outside"})
@@ -203,16 +203,16 @@ func TestDayOfWaiting(t *testing.T) {
 			n.Start()
 		}
 		c.Pass(time.Minute)
-		w.checkSurfaces("WARNING", ui.LevelWarning)
+		w.checkSurfaces("WARNING", statuspage.LevelWarning)
 		c.Pass(due - c.Now())
-		w.checkSurfaces("ERROR", ui.LevelError, "RotationOverdue", "StatusError")
+		w.checkSurfaces("ERROR", statuspage.LevelError, "RotationOverdue", "StatusError")
 
 		step := wire.Renew{Authorities: true, Step: true}
 		w.runJob(http.MethodPut, "/2/renew-crypto", step)
 		w.awaitKnownRoots("outside")
 		w.runJob(http.MethodPut, "/2/renew-crypto", step)
 		w.awaitKnownRoots()
-		c.Await(Limit, func() error { return c.Master().checkPage(ui.LevelOK, "1 service is unconfirmed") })
+		c.Await(Limit, func() error { return c.Master().checkPage(statuspage.LevelOK, "1 service is unconfirmed") })
 		w.recordAlerts("finished")
 		cases = w.alerts
 	})

@@ -158,7 +158,7 @@ func TestHarmfulCommandsHaveTheirCondition(t *testing.T) {
 	var messages, others []string
 	walkProduct(t, root, func(path string) {
 		name := strings.TrimPrefix(path, root+"/")
-		isPage := strings.HasPrefix(name, "masterd/ui/") && slices.Contains([]string{".html", ".js"}, filepath.Ext(name))
+		isPage := strings.HasPrefix(name, "masterd/statuspage/") && slices.Contains([]string{".html", ".js"}, filepath.Ext(name))
 		if !isPage && !strings.HasSuffix(name, ".rules.yml") && filepath.Ext(name) != ".go" {
 			return
 		}

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/ui"
+	"rolekey/masterd/statuspage"
 )
 
 // Promised is the time within which a failure must appear. Only tests in virtual time can assert it.
@@ -97,7 +97,7 @@ func (want Failure) matches(f finding.Finding) bool {
 }
 
 func (m Master) checkPage(level finding.Severity, found finding.Finding) error {
-	page, err := readJSON[ui.Status](m, "/ui/status")
+	page, err := readJSON[statuspage.Status](m, "/ui/status")
 	if err != nil {
 		return err
 	}
@@ -124,11 +124,11 @@ func (m Master) checkPage(level finding.Severity, found finding.Finding) error {
 }
 
 // convertLevel returns the page's name for a severity.
-func convertLevel(s finding.Severity) ui.Level {
+func convertLevel(s finding.Severity) statuspage.Level {
 	if s == finding.Unknown {
-		return ui.LevelPartial
+		return statuspage.LevelPartial
 	}
-	return ui.Level(s)
+	return statuspage.Level(s)
 }
 
 func (m Master) checkMetric(level finding.Severity) error {
