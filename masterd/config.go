@@ -21,7 +21,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/tpm"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/lock"
+	"rolekey/masterd/vault"
 	"rolekey/rpc"
 )
 
@@ -64,8 +64,8 @@ type Config struct {
 }
 
 // lock returns the configuration for package lock, which implements autolock for the keyring.
-func (c *Config) lock() lock.LockConfig {
-	l := lock.LockConfig{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
+func (c *Config) lock() vault.LockConfig {
+	l := vault.LockConfig{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
 	if c.Credentials != "" {
 		l.Credential = filepath.Join(c.Credentials, tpm.CredentialName)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/bootstrap/bootstraptest"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/state/statetest"
+	"rolekey/masterd/vault"
 	"rolekey/rpc"
 )
 
@@ -89,7 +89,7 @@ func TestNoLockWithoutKeys(t *testing.T) {
 	if err := d.noded.Take(t.Context(), v); err != nil {
 		t.Fatal(err)
 	}
-	d.setProblem(lock.MakeLockedError("node9.lab.test"))
+	d.setProblem(vault.MakeLockedError("node9.lab.test"))
 	if _, err := d.destroyKeys(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/logsearch"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
@@ -37,7 +36,7 @@ type Daemon struct {
 	log      *zap.Logger
 	audit    *audit.Log
 	vault    *vault.Vault
-	tpm      *lock.Enrollment
+	tpm      *vault.Enrollment
 	recovery *recovery.Recovery
 	noded    *MembershipFollower // this node's identity and map, as reported by noded
 
@@ -72,7 +71,7 @@ func New(cfg Config) *Daemon {
 	}
 
 	locks := cfg.lock()
-	d.tpm = lock.NewEnrollment(locks, d.noteUnsealed)
+	d.tpm = vault.NewEnrollment(locks, d.noteUnsealed)
 	locks.Enrollment = d.tpm
 	d.vault = vault.New(locks)
 

@@ -17,7 +17,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/readiness"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/vault"
 	"rolekey/pki"
 	"rolekey/seal"
@@ -111,7 +110,7 @@ func (d *Daemon) listUnopenedFiles() (files []readiness.StartFile) {
 	if d.vault.Keyring() != nil {
 		return files
 	}
-	if isNewer(problem) || errors.Is(problem, lock.ErrUnsealing) {
+	if isNewer(problem) || errors.Is(problem, vault.ErrUnsealing) {
 		return nil
 	}
 	if problem != nil && cluster.CodeOf(problem) != cluster.CodeLocked {

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/masterd/lock"
+	"rolekey/masterd/vault"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
@@ -23,7 +23,7 @@ import (
 func (d *Daemon) recordOpenError(self *Membership, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
-		err = lock.MakeLockedError(self.Name())
+		err = vault.MakeLockedError(self.Name())
 	}
 
 	d.mu.Lock()
@@ -32,7 +32,7 @@ func (d *Daemon) recordOpenError(self *Membership, err error) {
 	d.mu.Unlock()
 
 	switch {
-	case known, errors.Is(err, lock.ErrUnsealing):
+	case known, errors.Is(err, vault.ErrUnsealing):
 	case locked:
 		d.log.Warn(err.Error(), zap.String("hint", cluster.HintOf(err)))
 	default:
@@ -114,7 +114,7 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 
 	err := d.vault.Open(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation})
 	if cluster.CodeOf(err) == cluster.CodeLocked {
-		return nil, lock.MakeLockedError(self.Name())
+		return nil, vault.MakeLockedError(self.Name())
 	}
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 		return nil, errStarting
 	}
 	if _, locked := ring.Locked(); !locked {
-		return nil, lock.ErrNoLockKey
+		return nil, vault.ErrNoLockKey
 	}
 	return nil, nil
 }

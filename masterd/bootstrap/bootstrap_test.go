@@ -18,7 +18,6 @@ import (
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/bootstrap/bootstraptest"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/vault"
 	"rolekey/pki"
@@ -30,7 +29,7 @@ import (
 var self = seal.Context{Cluster: statetest.ID(0xc1), Node: statetest.ID(1), Incarnation: 1}
 
 func found(at paths.Layout, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
-	return bootstrap.Found(at, vault.New(lock.LockConfig{Paths: at}), r)
+	return bootstrap.Found(at, vault.New(vault.LockConfig{Paths: at}), r)
 }
 
 func mustBootstrap(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) rpc.BootstrapReply {
@@ -94,7 +93,7 @@ func TestBootstrapFoundsACluster(t *testing.T) {
 	if len(reply.Gossip) != 32 { // AES-256
 		t.Errorf("gossip key of %d bytes", len(reply.Gossip))
 	}
-	v := vault.New(lock.LockConfig{Paths: at})
+	v := vault.New(vault.LockConfig{Paths: at})
 	if err := v.Open(self); err != nil || v.Certificate() == nil {
 		t.Fatalf("candidate keys: %v", err)
 	}
@@ -159,7 +158,7 @@ func TestG7BootstrapAfterACrash(t *testing.T) {
 // startsRaft checks that a member would start from what was founded.
 func startsRaft(t *testing.T, at paths.Layout) {
 	t.Helper()
-	v := vault.New(lock.LockConfig{Paths: at})
+	v := vault.New(vault.LockConfig{Paths: at})
 	if err := v.Open(self); err != nil {
 		t.Fatal(err)
 	}

@@ -244,7 +244,7 @@ func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search ac
 }
 
 // askLock asks candidate n which generation of the autolock key it uses, and records the answer. The
-// value is capped at lock.Generation, the generation in the replicated state.
+// value is capped at vault.Generation, the generation in the replicated state.
 func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
 	reply, err := l.cfg.Nodes.Lock(ctx, n.UUID, rpc.LockRequest{Generation: lock.Generation, On: lock.On})
 	if err == nil {

@@ -13,7 +13,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/masterd/bootstrap/bootstraptest"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
 )
@@ -46,7 +45,7 @@ func newLone(t *testing.T) *lone {
 func (l *lone) start(t *testing.T) *Recovery {
 	t.Helper()
 	r := New(Config{
-		Paths: l.at, Vault: vault.New(lock.LockConfig{Paths: l.at}), Log: zap.NewNop(),
+		Paths: l.at, Vault: vault.New(vault.LockConfig{Paths: l.at}), Log: zap.NewNop(),
 		Now: func() time.Time { l.now = l.now.Add(time.Second); return l.now },
 		Crash: func(step string) error {
 			if l.crash != "" && strings.HasPrefix(step, l.crash) {

@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/lock"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
@@ -57,7 +56,7 @@ func (p people) open(v *Vault, name string) ([]byte, error) {
 
 // start is a masterd that starts on the files that lie there. step may make a write fail.
 func start(at paths.Layout, step func(string) error) *Vault {
-	return New(lock.LockConfig{Paths: at, InMemory: func(string) bool { return true }, Step: step})
+	return New(LockConfig{Paths: at, InMemory: func(string) bool { return true }, Step: step})
 }
 
 // follow has a vault follow an order, without raft's data.

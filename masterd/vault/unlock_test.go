@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/masterd/lock"
 	"rolekey/seal"
 )
 
@@ -151,7 +150,7 @@ func TestKeyIsKeptInMemoryOnly(t *testing.T) {
 	at := layout(t)
 	reboot(t, at)
 	_, r := complete(t, at)
-	v := New(lock.LockConfig{Paths: at, InMemory: func(string) bool { return false }})
+	v := New(LockConfig{Paths: at, InMemory: func(string) bool { return false }})
 	if err := errors.Join(v.Open(contextOf(r)), follow(v, p.order(1, "alice"))); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +165,7 @@ func TestKeyIsKeptInMemoryOnly(t *testing.T) {
 	if err := os.WriteFile(credential, key, 0o400); err != nil {
 		t.Fatal(err)
 	}
-	if err := New(lock.LockConfig{Paths: at, Credential: credential}).Open(contextOf(r)); err != nil {
+	if err := New(LockConfig{Paths: at, Credential: credential}).Open(contextOf(r)); err != nil {
 		t.Errorf("with the key from the service manager: %v", err)
 	}
 	if reply := v.Destroy(); len(reply.Problems) > 0 || atomicfile.Exists(at.UnlockDir()) {

@@ -23,7 +23,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/masterd/lock"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -40,7 +39,7 @@ type Vault struct {
 	// files is held while key files are read or written, and must be locked before mu. Follow does its
 	// I/O without holding mu, so that this node can keep signing maps.
 	files sync.Mutex
-	lock  *lock.Lock
+	lock  *Lock
 
 	mu      sync.Mutex
 	ring    *seal.Keyring      // nil if there are no keys, or before Open
@@ -58,11 +57,11 @@ const (
 
 // New returns a vault for the key files in cfg.Paths, whose keyring is locked as cfg says. It reads no
 // files; call Open to load the keys.
-func New(cfg lock.LockConfig) *Vault {
+func New(cfg LockConfig) *Vault {
 	if cfg.Step == nil {
 		cfg.Step = func(string) error { return nil }
 	}
-	return &Vault{at: cfg.Paths, step: cfg.Step, lock: lock.NewLock(cfg)}
+	return &Vault{at: cfg.Paths, step: cfg.Step, lock: NewLock(cfg)}
 }
 
 // Present reports whether any of the files that only a master candidate has exists on disk.

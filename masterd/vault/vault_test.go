@@ -17,7 +17,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -468,4 +467,4 @@ func TestG9NothingInTheClear(t *testing.T) {
 	}
 }
 
-func newVault(at paths.Layout) *Vault { return New(lock.LockConfig{Paths: at}) }
+func newVault(at paths.Layout) *Vault { return New(LockConfig{Paths: at}) }

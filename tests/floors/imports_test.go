@@ -55,7 +55,7 @@ func TestCheckImport(t *testing.T) {
 
 		// Restrictions.
 		{"masterd", "masterd/recovery", false, ""},
-		{"masterd/vault", "masterd/lock", false, ""},
+		{"masterd/vault", "masterd/vault", false, ""},
 		{"masterd/leader", "masterd/vault", true, ""},
 		{"masterd/leader", "masterd/vault", false, "restricted"},
 		{"masterd/leader", "masterd/recovery", false, "restricted"},

@@ -86,7 +86,7 @@ var layers = map[string][]layer{
 		{
 			name: "storage",
 			packages: []string{
-				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/lock",
+				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/vault",
 				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "cluster",
 				"masterd/state",
 			},
@@ -153,7 +153,7 @@ type restriction struct {
 
 var restrictions = []restriction{
 	{
-		packages:  []string{"masterd/vault", "masterd/lock"},
+		packages:  []string{"masterd/vault", "masterd/vault"},
 		importers: []string{"masterd", "masterd/bootstrap", "masterd/recovery"},
 		why:       "it gives access to the keys that decrypt a candidate's disk",
 	},

@@ -16,7 +16,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
@@ -193,7 +192,7 @@ func newGPG(t *testing.T) (public string) {
 // lockedNode makes the machine a locked candidate, which these people can unlock.
 func (m *machine) lockedNode(people ...rpc.LockRecipient) *vault.Vault {
 	m.t.Helper()
-	cfg := lock.LockConfig{Paths: m.at, InMemory: func(string) bool { return true }}
+	cfg := vault.LockConfig{Paths: m.at, InMemory: func(string) bool { return true }}
 	r := rpc.LocalKeysRequest{Cluster: cluster.UUID{1}, Node: cluster.NodeID{2}, Incarnation: 1, Name: "node1.lab.test"}
 	r.Lock = &rpc.LockOrder{On: true, Generation: 1, Recipients: people}
 	if _, err := vault.New(cfg).Ensure(r, nil); err != nil {

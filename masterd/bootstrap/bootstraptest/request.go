@@ -10,7 +10,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/masterd/bootstrap"
-	"rolekey/masterd/lock"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/vault"
@@ -70,7 +69,7 @@ func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 // report to masterd.
 func Found(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
-	reply, err := bootstrap.Found(at, vault.New(lock.LockConfig{Paths: at}), r)
+	reply, err := bootstrap.Found(at, vault.New(vault.LockConfig{Paths: at}), r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,8 @@
 //
 // A change of the lock may be interrupted at any moment. The encrypted copies of the key that opens the
 // keyring are then still on disk, and Follow completes the change.
-package lock
+
+package vault
 
 import (
 	"errors"
