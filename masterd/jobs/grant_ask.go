@@ -14,9 +14,9 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -123,7 +123,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		switch {
 		case err != nil && ctx.Err() != nil && len(why) > 0: // timed out: return the result of the previous poll
 			return report, why, false
-		case errors.Is(err, callerror.ErrSlow), cluster.CodeOf(err) == cluster.CodeBusy:
+		case errors.Is(err, verify.ErrSlow), cluster.CodeOf(err) == cluster.CodeBusy:
 			why = []string{health.SlowText}
 		case engine.IsNotReady(err):
 			why = []string{"it does not have the newest map yet"}

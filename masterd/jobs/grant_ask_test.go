@@ -10,10 +10,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -67,8 +67,8 @@ func TestBusyNodeIsAskedUntilTheLimit(t *testing.T) {
 		confirms  bool
 		endsAfter time.Duration
 	}{
-		"busy for a while": {callerror.ErrSlow, 7 * time.Second, "", true, 7 * time.Second},
-		"always busy":      {callerror.ErrSlow, time.Hour, health.SlowText, false, servicesTimeout},
+		"busy for a while": {verify.ErrSlow, 7 * time.Second, "", true, 7 * time.Second},
+		"always busy":      {verify.ErrSlow, time.Hour, health.SlowText, false, servicesTimeout},
 		"silent":           {context.DeadlineExceeded, time.Hour, "", false, servicesRound + servicesAnswer},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/callerror"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -18,7 +18,7 @@ func (w worker) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 }
 
 // ReportServices asks node for the present state of its services, and records the report so that the
-// cluster's status agrees with it. If the node is merely slow, the error wraps callerror.ErrSlow.
+// cluster's status agrees with it. If the node is merely slow, the error wraps verify.ErrSlow.
 func (l *Leader) ReportServices(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
 	report, err := l.push.fetchServices(ctx, node, rpc.GrantsSettleRequest{Check: l.cfg.Raft.State().GrantsOf(node).HasCheck()})
 	if err == nil {
@@ -29,7 +29,7 @@ func (l *Leader) ReportServices(ctx context.Context, node cluster.NodeID) (rpc.G
 
 // fetchServices asks node for a report on its services. If the report takes longer than slowAnswer, it
 // also asks for the node's time, which needs no disk access. If only the report times out, the error
-// wraps callerror.ErrSlow.
+// wraps verify.ErrSlow.
 func (p *pusher) fetchServices(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -43,7 +43,7 @@ func (p *pusher) fetchServices(ctx context.Context, node cluster.NodeID, r rpc.G
 
 	report, err := p.call.GrantsSettle(ctx, node, r)
 	if errors.Is(err, context.DeadlineExceeded) && isRunning.Load() {
-		err = fmt.Errorf("%w (%w)", callerror.ErrSlow, err)
+		err = fmt.Errorf("%w (%w)", verify.ErrSlow, err)
 	}
 	return report, err
 }

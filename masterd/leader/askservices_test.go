@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/engine"
-	"rolekey/masterd/internal/callerror"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -38,7 +38,7 @@ func TestNodeThatTellsItsTimeIsSlowRatherThanSilent(t *testing.T) {
 			defer cancel()
 
 			_, err := p.fetchServices(ctx, nodeIDs(1)[0], rpc.GrantsSettleRequest{})
-			if errors.Is(err, callerror.ErrSlow) != isSlow || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != limit {
+			if errors.Is(err, verify.ErrSlow) != isSlow || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != limit {
 				t.Errorf("time told after %s: %v after %s", delay, err, time.Since(began))
 			}
 		})

@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -191,7 +191,7 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	err = c.markIfSlow(err)
 	c.asked = now
 	c.refused = false
-	c.silence = callerror.ClassifyError(err)
+	c.silence = verify.ClassifyError(err)
 	c.Err = sanitizeText(err.Error())
 	c.code = cluster.CodeOf(err)
 	isUnanswered := c.code == cluster.CodeUnavailable || errors.Is(err, context.DeadlineExceeded)

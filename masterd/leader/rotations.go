@@ -9,10 +9,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -44,7 +44,7 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 // is the case if the node acknowledged the last map or beacon, and err does not indicate a closed port.
 func (l *Leader) isReachable(node cluster.NodeID, err error) bool {
 	c := l.push.contacts.getContact(node)
-	return c.Failures == 0 && !c.At.IsZero() && callerror.ClassifyError(err) != health.NothingListens
+	return c.Failures == 0 && !c.At.IsZero() && verify.ClassifyError(err) != health.NothingListens
 }
 
 // NoteServices records r, a report about the services on a node. It is called when a command has

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -55,11 +55,11 @@ func (p *pusher) probeHealth(parent context.Context, node cluster.NodeID) bool {
 	return err == nil
 }
 
-// markIfSlow wraps err with callerror.ErrSlow if err is a timeout and the node has recently answered a
+// markIfSlow wraps err with verify.ErrSlow if err is a timeout and the node has recently answered a
 // health probe. Otherwise it returns err unchanged.
 func (c Contact) markIfSlow(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) && time.Since(c.probedAt) < slack.Add(healthMemory) {
-		return fmt.Errorf("%w (%w)", callerror.ErrSlow, err)
+		return fmt.Errorf("%w (%w)", verify.ErrSlow, err)
 	}
 	return err
 }

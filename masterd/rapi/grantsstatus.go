@@ -14,11 +14,11 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -76,7 +76,7 @@ func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node,
 		out.Error = strings.TrimPrefix(err.Error(), out.Node+": ")
 		var dial *net.OpError
 		switch {
-		case errors.Is(err, callerror.ErrSlow):
+		case errors.Is(err, verify.ErrSlow):
 			out.Error = health.SlowText
 		case errors.As(err, &dial):
 			// Report only the cause, without the node's addresses that the full error lists.

@@ -15,7 +15,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
-	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -83,7 +82,7 @@ func (c *check) reportUnresponsive(n *state.Node, err error) {
 	switch why := describeError(err); {
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
-	case errors.Is(err, callerror.ErrSlow):
+	case errors.Is(err, ErrSlow):
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", health.SlowText).setCause(health.SlowText, "")
 		f.setRemedies(RepairNone, health.Slow.ListRemedies(n)...)
 		c.silent[n.UUID] = f.setCondition(health.TooSlow)
@@ -99,7 +98,7 @@ func (c *check) reportUnresponsive(n *state.Node, err error) {
 	}
 
 	gone := health.AdviseIfGone(n, c.answers[c.s.Master].TooFewAnswers)
-	f.setRemedies(RepairNone, callerror.ClassifyError(err).ListAllRemedies(c.s, n, gone)...)
+	f.setRemedies(RepairNone, ClassifyError(err).ListAllRemedies(c.s, n, gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }
 

@@ -1,6 +1,7 @@
 // Package callerror classifies the errors of failed calls to nodes. It does this on behalf of package
 // health, which does not handle operating system errors itself.
-package callerror
+
+package verify
 
 import (
 	"context"
