@@ -9,7 +9,6 @@ import (
 
 	"rolekey/internal/report/audit"
 	"rolekey/noded/identity"
-	"rolekey/noded/localmasterd"
 	"rolekey/noded/rootkey"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -23,14 +22,14 @@ type machine struct {
 	sshd    *sshd.Server
 	command *sshcommand.Command
 	keys    *rootkey.Set // root's SSH keys for logging in to other nodes
-	masterd *localmasterd.LocalMasterd
+	masterd *LocalMasterd
 	crash   func(step string) error // test hook that injects a failure before the named step; normally nil
 
 	searching chan struct{} // semaphore held while the audit logs are searched
 }
 
 func newMachine(cfg *Config) *machine {
-	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.NewLocalMasterd(cfg.Paths, cfg.DialLocal)}
+	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: NewLocalMasterd(cfg.Paths, cfg.DialLocal)}
 	m.searching = make(chan struct{}, 1)
 
 	m.command = sshcommand.New(sshcommand.Config{

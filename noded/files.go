@@ -1,4 +1,4 @@
-package localmasterd
+package noded
 
 import (
 	"context"

@@ -2,7 +2,8 @@
 // view (the map and roster that noded has verified), and requests such as creating or destroying
 // candidate keys. If the keys must be destroyed while masterd is not running, the package deletes their
 // files itself.
-package localmasterd
+
+package noded
 
 import (
 	"context"
