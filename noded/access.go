@@ -12,8 +12,7 @@ import (
 	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/keysearch"
-	"rolekey/noded/internal/late"
+	"rolekey/noded/access"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/report"
 	"rolekey/rpc"
@@ -37,9 +36,9 @@ const (
 // accessChecks holds the three checks that make up an access report: root's key files, the open SSH
 // sessions, and the search for revoked keys.
 type accessChecks struct {
-	rootKeys late.SlowCheck[enforced, rpc.RootKeysReply]
-	logins   late.SlowCheck[enforced, rpc.LoginsReport]
-	search   late.SlowCheck[enforced, rpc.KeySearch]
+	rootKeys access.SlowCheck[enforced, rpc.RootKeysReply]
+	logins   access.SlowCheck[enforced, rpc.LoginsReport]
+	search   access.SlowCheck[enforced, rpc.KeySearch]
 	found    atomic.Pointer[rpc.KeySearch] // result of the last completed search
 }
 
@@ -123,7 +122,7 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, so
 	found, err := search.Await(deadline)
 	out.Search = &found
 	if err != nil {
-		out.Search = keysearch.DescribeUnfinished(c.found.Load(), err)
+		out.Search = access.DescribeUnfinished(c.found.Load(), err)
 	}
 
 	m.accounts.AddSources(&out.RootKeys)
@@ -131,8 +130,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, so
 	return out
 }
 
-func (m *member) listLostKeys(v *candmap.View) keysearch.RevokedKeys {
-	return keysearch.RevokedKeys{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
+func (m *member) listLostKeys(v *candmap.View) access.RevokedKeys {
+	return access.RevokedKeys{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
 }
 
 // searchKeys looks for places where revoked keys still work. It tests whether sshd accepts them, and
@@ -155,7 +154,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.AccessQuery, soug
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, q) })
 
-	found := m.accounts.Search(ctx, keysearch.AccountsQuery{
+	found := m.accounts.Search(ctx, access.AccountsQuery{
 		Paths:       m.cfg.Paths,
 		Root:        set.Account,
 		Lost:        lost,
@@ -175,7 +174,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.AccessQuery, soug
 	out.Truncated = found.Truncated
 	out.LacksValid = found.LacksValid
 	out.Unchecked = slices.Concat(out.Unchecked, found.Unchecked)
-	out.Notes = keysearch.FormatNotes(out.Unchecked)
+	out.Notes = access.FormatNotes(out.Unchecked)
 	return out
 }
 

@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/accessquery"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
+	"rolekey/noded/access"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/keysearch"
 	"rolekey/rpc"
 )
 
@@ -23,7 +23,7 @@ import (
 // node. warnings lists the checks that could not be completed.
 func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems, warnings finding.List) {
 	r := m.reportAccess(ctx, accessquery.AccessQuery{Again: true, Keys: d.Keys}, &rpc.SoughtKeys{Revoked: slices.Sorted(slices.Values(d.Keys))})
-	for _, f := range describeErrors("not-listed", keysearch.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
+	for _, f := range describeErrors("not-listed", access.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
 		f.Severity = finding.Warning
 		warnings = append(warnings, f)
 	}
@@ -182,7 +182,7 @@ func (d *Daemon) serveLocalRootKeys(ctx context.Context, r *rpc.LocalRootKeysReq
 		files = m.ssh
 	}
 
-	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: keysearch.OfferOnce(ctx, d.sshd, r.Offer)}
+	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: access.OfferOnce(ctx, d.sshd, r.Offer)}
 	reply.Emergency, reply.Obstacle = listPossibleEmergencyKeys(ctx, files, set)
 	for _, f := range set.Targets {
 		reply.Written = append(reply.Written, f.Path)

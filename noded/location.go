@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/noded/access"
 	"rolekey/noded/entry"
-	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -145,7 +145,7 @@ func (m *member) inspectSSHPorts(ctx context.Context) (others []uint16, isStoppe
 		return nil, false
 	}
 
-	endpoints, _ := keysearch.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // reportAccess reports this error
+	endpoints, _ := access.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // reportAccess reports this error
 	for _, e := range endpoints {
 		if e.Address.Port() == n.Ports.SSH {
 			return nil, false

@@ -14,12 +14,12 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
+	"rolekey/noded/access"
 	"rolekey/noded/entry"
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/deny"
-	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/logins"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
@@ -71,8 +71,8 @@ type member struct {
 	denying   sync.Mutex // serializes changes to member.denied
 
 	checks   accessChecks
-	offers   keysearch.Offers
-	accounts keysearch.Accounts
+	offers   access.Offers
+	accounts access.Accounts
 	callers  callers
 	instance instance
 

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/keysearch"
+	"rolekey/noded/access"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
@@ -28,7 +28,7 @@ func (r *Reach) probeOwnSSHD(ctx context.Context, req rpc.OwnSSHDProbe) *rpc.Own
 	}
 	forbidden, owners := listForbiddenKeys(v.Map.Map, req.KeysOf)
 	keys := append([]cluster.SSHKey{sshkeys.KeyOf(bait.PublicKey())}, forbidden...)
-	accepted, err := keysearch.OfferAtPort(ctx, r.cfg.SSHD, v.Roster.Node(r.cfg.Self.Node).Ports.SSH, keys)
+	accepted, err := access.OfferAtPort(ctx, r.cfg.SSHD, v.Roster.Node(r.cfg.Self.Node).Ports.SSH, keys)
 	return readOffers(accepted, err, owners)
 }
 

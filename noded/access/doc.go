@@ -1,4 +1,4 @@
-// Package keysearch looks for revoked SSH keys that still work although root's key files do not list
+// Package access looks for revoked SSH keys that still work although root's key files do not list
 // them. Identifiers call these keys "lost": they belong to a person or a node that has lost access to
 // this machine. The package changes nothing.
 //
@@ -16,4 +16,4 @@
 // A search that fails must not look like one that found nothing. So an sshd that does not answer or an
 // account that cannot be read is returned as a gap: an [fault.Unchecked] that says what could not be
 // checked, and why.
-package keysearch
+package access

@@ -1,4 +1,4 @@
-package keysearch
+package access
 
 import (
 	"os"

@@ -1,7 +1,8 @@
 // Package late runs the checks for an access report, which may be slow or hang. A report waits for a
 // check only until its deadline. The check then continues in the background, and a later report can use
 // its result. So a slow check does not cause additional runs to pile up.
-package late
+
+package access
 
 import (
 	"context"
