@@ -15,14 +15,14 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/deny"
+	"rolekey/noded/blocklist"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
 func (m *member) openDenials() (err error) {
-	m.denied, err = deny.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	m.denied, err = blocklist.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
 	return err
 }
 

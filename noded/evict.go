@@ -3,12 +3,12 @@ package noded
 import (
 	"context"
 
-	"rolekey/noded/evict"
+	"rolekey/noded/blocklist"
 	"rolekey/rpc"
 )
 
 func (m *member) openEvictions() (err error) {
-	m.evicted, err = evict.OpenEvictions(evict.EvictionsConfig{
+	m.evicted, err = blocklist.OpenEvictions(blocklist.EvictionsConfig{
 		Dir:     m.cfg.Paths.NodeDir(),
 		Self:    m.id,
 		View:    m.view,

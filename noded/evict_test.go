@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/evict"
+	"rolekey/noded/blocklist"
 	"rolekey/rpc"
 )
 
@@ -22,7 +22,9 @@ func (h *host) evict(r rpc.EvictRequest) (rpc.EvictReply, error) {
 	return reply, err
 }
 
-func (h *host) evictedFile() string { return filepath.Join(h.cfg.Paths.NodeDir(), evict.EvictionsFile) }
+func (h *host) evictedFile() string {
+	return filepath.Join(h.cfg.Paths.NodeDir(), blocklist.EvictionsFile)
+}
 
 // evicting makes a candidate that can evict the master, which is first.
 func evicting(t *testing.T) (w *world, first, h *host) {

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/evict"
+	"rolekey/noded/blocklist"
 	"rolekey/noded/identity"
 	"rolekey/noded/news"
 	"rolekey/rpc"
@@ -26,7 +26,7 @@ const logCallsOutlive = "calls of a revoked peer still run"
 type links struct {
 	certs   *identity.Certificates
 	terms   *rpc.TermFile
-	evicted *evict.Evictions
+	evicted *blocklist.Evictions
 	server  *rpc.Server // nil until member.open has run
 	client  *rpc.Client
 

@@ -15,11 +15,11 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/noded/access"
+	"rolekey/noded/blocklist"
 	"rolekey/noded/entry"
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/deny"
 	"rolekey/noded/logins"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
@@ -67,7 +67,7 @@ type member struct {
 	grants    *services.Follower
 	reloads   *units.Reloader
 	keyHealth keyHealth
-	denied    *deny.Denials
+	denied    *blocklist.Denials
 	denying   sync.Mutex // serializes changes to member.denied
 
 	checks   accessChecks

@@ -16,9 +16,8 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/slack"
-	"rolekey/noded/evict"
+	"rolekey/noded/blocklist"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/deny"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -94,8 +93,8 @@ func (m *member) listStartFiles() []readiness.StartFile {
 		describeNodeFile(m.cfg.Paths.CACert(), m.compareCA, m.rewriteCA),
 		describeNodeFile(m.file(gossipFile), m.compareGossipKeys, func() error { return m.feed.KeepGossipKeys(&rpc.CertificateReply{}) }),
 		describeNodeFile(m.file(termFile), m.checkTerm, m.rewriteTerm),
-		describeNodeFile(m.file(deny.DenialsFile), m.compareDenials, m.denied.Save),
-		describeNodeFile(m.file(evict.EvictionsFile), m.compareEvictions, m.evicted.Rewrite),
+		describeNodeFile(m.file(blocklist.DenialsFile), m.compareDenials, m.denied.Save),
+		describeNodeFile(m.file(blocklist.EvictionsFile), m.compareEvictions, m.evicted.Rewrite),
 		describeNodeFile(m.cfg.Paths.CurrentMap(), m.compareMap, m.rewriteMap),
 		describeNodeFile(m.cfg.Paths.RosterDir(), m.checkRoster, m.rewriteMap),
 	}
@@ -200,13 +199,13 @@ func (m *member) rewriteTerm() error {
 }
 
 func (m *member) compareDenials() error {
-	stored, err := deny.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	stored, err := blocklist.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
 	isSame := func(a, b rpc.Denial) bool { return a.Name == b.Name && slices.Equal(a.Keys, b.Keys) }
 	return readiness.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.denied.List(), isSame), err)
 }
 
 func (m *member) compareEvictions() error {
-	stored, err := evict.OpenEvictions(evict.EvictionsConfig{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
+	stored, err := blocklist.OpenEvictions(blocklist.EvictionsConfig{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
 	isSame := func(a, b rpc.Eviction) bool { return a.Node == b.Node && a.Incarnation == b.Incarnation }
 	return readiness.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
 }

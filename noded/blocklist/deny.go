@@ -1,11 +1,11 @@
-// Package deny keeps the list of people whom the local administrator has blocked on this node,
+// Package blocklist keeps the list of people whom the local administrator has blocked on this node,
 // regardless of the map. Such a block is called a denial. Denials are meant for a cluster that has lost
 // the majority of its voters, and therefore cannot remove a person.
 //
 // A denial applies to SSH keys, so a person cannot evade it by using another name. Only the local
 // administrator can lift a denial. If a map could do so, whoever controls the master could restore the
 // access by removing and re-adding the person.
-package deny
+package blocklist
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package deny
+package blocklist
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package evict
+package blocklist
 
 import (
 	"testing"

@@ -4,7 +4,8 @@
 //
 // An eviction ends automatically once the current map shows that the evicted node has lost the
 // candidate role, or has been re-added (it has a later incarnation).
-package evict
+
+package blocklist
 
 import (
 	"context"
