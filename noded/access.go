@@ -13,8 +13,8 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/access"
+	"rolekey/noded/check"
 	"rolekey/noded/internal/proctable"
-	"rolekey/noded/report"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -205,7 +205,7 @@ func (m *member) reportRootKeys(ctx context.Context, sought *rpc.SoughtKeys) rpc
 	isInScope := v.Map != nil && v.Map.IsScopeNode(m.id.Node)
 	if isInScope {
 		if set, err := m.sshd.Settings(ctx); err == nil { // listRootKeys reports the error
-			out.Private, out.PrivateTruncated = report.ListPrivateKeys(set.Account.Home)
+			out.Private, out.PrivateTruncated = check.ListPrivateKeys(set.Account.Home)
 		}
 	}
 	return out

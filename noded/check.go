@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
+	"rolekey/noded/check"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -41,11 +41,11 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
 	if m := d.runningMember(); m != nil && m.view().Map != nil {
-		reply := machinecheck.Run(ctx, m.describeNode(ctx, m.view()))
+		reply := check.Run(ctx, m.describeNode(ctx, m.view()))
 		if sshd.Managed(m.view()) {
 			m.addInventory(ctx, &reply)
 		}
-		machinecheck.AddStartFiles(&reply, m.checkStartFiles(ctx), m.view().Map.Map, m.id.Node, m.name())
+		check.AddStartFiles(&reply, m.checkStartFiles(ctx), m.view().Map.Map, m.id.Node, m.name())
 		m.addClockFindings(ctx, &reply)
 		m.addMasterdDamage(ctx, &reply)
 		reply.Report = append(reply.Report, m.compareWithRoster(ctx)...)
@@ -68,10 +68,10 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		subject.SSH.Keys = []cluster.SSHKey{sshkeys.MakePlaceholder(spec)}
 	}
 
-	reply := machinecheck.Run(ctx, &subject)
+	reply := check.Run(ctx, &subject)
 	d.addFailedStart(&reply, id, idErr)
 	if keys, _ := d.askMasterdFiles(ctx); keys.StartFiles != nil { // masterd need not run on such a machine
-		machinecheck.AddLostFolder(&reply, keys.StartFiles)
+		check.AddLostFolder(&reply, keys.StartFiles)
 	}
 	return reply, nil
 }
@@ -95,15 +95,15 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	switch {
 	case idErr != nil:
 		// "noded leave" fails without a readable identity, so advise moving the directory away instead.
-		machinecheck.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
+		check.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
 	case cluster.IsNewerData(problem):
-		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(cluster.NewerDataHint))
+		check.AddFailedStart(reply, problem, finding.GiveAdvice(cluster.NewerDataHint))
 	case m != nil && m.keeper.NeedsUpgrade() != nil:
-		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(cluster.NewerDataHint))
+		check.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(cluster.NewerDataHint))
 	case m != nil && m.view().Map == nil:
-		machinecheck.AddFailedStart(reply, cmp.Or(m.keeper.Damage(), errors.New("it has no candidate map")), finding.GiveAdvice(howToTrust))
+		check.AddFailedStart(reply, cmp.Or(m.keeper.Damage(), errors.New("it has no candidate map")), finding.GiveAdvice(howToTrust))
 	case id != nil && problem != nil && !hasPortFault:
-		machinecheck.AddFailedStart(reply, problem, adviseRejoin("noded leave --yes", id.Name)...)
+		check.AddFailedStart(reply, problem, adviseRejoin("noded leave --yes", id.Name)...)
 	}
 }
 
@@ -119,12 +119,12 @@ func adviseRejoin(leave string, name cluster.Name) []finding.Remedy {
 	}
 }
 
-func (m *machine) describeMachine() machinecheck.Machine {
-	return machinecheck.Machine{Paths: m.cfg.Paths, Addresses: m.cfg.Addresses, Ports: m.cfg.Ports, Metrics: m.cfg.MetricsAddress}
+func (m *machine) describeMachine() check.Machine {
+	return check.Machine{Paths: m.cfg.Paths, Addresses: m.cfg.Addresses, Ports: m.cfg.Ports, Metrics: m.cfg.MetricsAddress}
 }
 
-func (m *machine) describeSSH(address netip.Addr) *machinecheck.SSH {
-	return &machinecheck.SSH{
+func (m *machine) describeSSH(address netip.Addr) *check.SSH {
+	return &check.SSH{
 		Server:        m.sshd,
 		ConfigFile:    cmp.Or(m.cfg.SSH.SSHDConfig, m.cfg.Paths.SSHDConfig()),
 		NamedKeyFile:  m.cfg.SSH.AuthorizedKeys != "",
@@ -143,9 +143,9 @@ func (m *machine) guessAddress() netip.Addr {
 	return m.cfg.bindAddress()
 }
 
-// describeNode returns the description of this node that machinecheck.Run needs, using the cluster's
+// describeNode returns the description of this node that check.Run needs, using the cluster's
 // settings in v.
-func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinecheck.Machine {
+func (m *member) describeNode(ctx context.Context, v *candmap.View) *check.Machine {
 	subject := m.describeMachine()
 	subject.Cluster = m.id.Cluster
 	subject.Node = m.id.Node
@@ -174,7 +174,7 @@ func (d *Daemon) checkEntry(ctx context.Context) error {
 	if d.cfg.simulated {
 		return nil
 	}
-	return machinecheck.RefuseEntry(ctx, d.describeMachine())
+	return check.RefuseEntry(ctx, d.describeMachine())
 }
 
 // checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It skips
@@ -186,13 +186,13 @@ func (m *member) checkForVerify(ctx context.Context) (_ []rpc.CheckFinding, isIn
 
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
-	reply := machinecheck.Run(ctx, m.describeNode(ctx, m.view()), rpc.CheckFiles, rpc.CheckPorts, rpc.CheckSELinux, rpc.CheckSharing)
+	reply := check.Run(ctx, m.describeNode(ctx, m.view()), rpc.CheckFiles, rpc.CheckPorts, rpc.CheckSELinux, rpc.CheckSharing)
 	for i := range reply.Findings {
 		reply.Findings[i].Remedy = ""
 	}
 
 	for _, u := range reply.Unchecked {
-		if u.Reason != machinecheck.UnknownKeyFiles { // serveState already reports unknown key files
+		if u.Reason != check.UnknownKeyFiles { // serveState already reports unknown key files
 			reply.Findings = append(reply.Findings, rpc.CheckFinding{
 				Check:    u.Check,
 				Severity: rpc.CheckWarning,

@@ -13,8 +13,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/noded/check"
 	"rolekey/noded/internal/emergency"
-	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
@@ -176,7 +176,7 @@ func (m *member) checkKeyFiles(ctx context.Context) error {
 	}
 
 	for _, f := range set.Targets {
-		if err := machinecheck.ProbeKeyFile(f); err != nil {
+		if err := check.ProbeKeyFile(f); err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/noded/check"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
 	"rolekey/noded/rolekeys"
@@ -97,7 +97,7 @@ func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.Leave
 
 func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKeys bool) (reply rpc.LeaveReply, err error) {
 	// A wiped node has no files of its own to delete, and its sandbox would refuse the attempt.
-	isWiped := d.runningMember() != nil && machinecheck.IsWiped(d.cfg.Paths)
+	isWiped := d.runningMember() != nil && check.IsWiped(d.cfg.Paths)
 	defer d.shutDown()()
 
 	if err := d.destroyKeys(ctx); err != nil {

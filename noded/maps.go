@@ -8,7 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/report/fault"
-	"rolekey/noded/report"
+	"rolekey/noded/check"
 	"rolekey/rpc"
 )
 
@@ -123,7 +123,7 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 
 	r.Forks = m.keeper.Forks()
 	r.TooFewAnswers = m.keeper.Doubt() != candmap.Sure
-	r.Resources = report.MeasureResources(m.cfg.Paths.StateDir())
+	r.Resources = check.MeasureResources(m.cfg.Paths.StateDir())
 	r.MasterdLocked = m.masterdLocked()
 	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
-	"rolekey/noded/report"
+	"rolekey/noded/check"
 	"rolekey/rpc"
 )
 
@@ -43,7 +43,7 @@ func (m *member) repairFiles(ctx context.Context, v *candmap.View, reply *rpc.Re
 		m.log.Info("repaired for the master", zap.String("what", done))
 	}
 
-	report.MendModes(m.cfg.Paths, func(fault string, err error) { note("put right: "+fault, err) })
+	check.MendModes(m.cfg.Paths, func(fault string, err error) { note("put right: "+fault, err) })
 	m.rewriteStartFiles(ctx, note)
 	if v.Map == nil {
 		return

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/noded/report"
+	"rolekey/noded/check"
 	"rolekey/rpc"
 )
 
@@ -30,7 +30,7 @@ func TestRepair(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := report.WrongModes(m.cfg.Paths); len(found) != 1 {
+	if found := check.WrongModes(m.cfg.Paths); len(found) != 1 {
 		t.Errorf("modes: %q", found)
 	}
 	var reply rpc.RepairReply
@@ -38,7 +38,7 @@ func TestRepair(t *testing.T) {
 	if len(reply.Problems) > 0 || len(reply.Done) != 4 || !strings.HasPrefix(reply.Done[0], "put right: "+m.cfg.Paths.ServerKey()) {
 		t.Errorf("reply %+v", reply)
 	}
-	if found := append(report.WrongModes(m.cfg.Paths), m.ssh.Differences(t.Context(), v)...); len(found) > 0 {
+	if found := append(check.WrongModes(m.cfg.Paths), m.ssh.Differences(t.Context(), v)...); len(found) > 0 {
 		t.Errorf("left: %q", found)
 	}
 }

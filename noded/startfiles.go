@@ -17,8 +17,8 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/slack"
 	"rolekey/noded/blocklist"
+	"rolekey/noded/check"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/machinecheck"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -30,7 +30,7 @@ const masterdFilesTime = 3 * time.Second
 // Each daemon compares its files on disk with its state in memory.
 func (m *member) checkStartFiles(ctx context.Context) *readiness.StartFiles {
 	report := m.checkMasterdFiles(ctx)
-	if machinecheck.IsWiped(m.cfg.Paths) {
+	if check.IsWiped(m.cfg.Paths) {
 		report.Faults = append(report.Faults, readiness.FileFault{Kind: readiness.KindWiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
 	} else {
 		report.Faults = append(report.Faults, readiness.FindFileFaults(ctx, m.listStartFiles())...)

@@ -11,8 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/machinecheck"
-	"rolekey/noded/report"
+	"rolekey/noded/check"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -57,9 +56,9 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 
 	s.HostKeys = m.hosts.Seen()
 	s.SSHPorts, s.SSHDStopped = m.inspectSSHPorts(ctx)
-	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
-	s.GanetiMaster = machinecheck.ReadGanetiMaster(m.cfg.Paths)
-	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
+	s.NoGaneti = !check.HasGaneti(m.cfg.Paths)
+	s.GanetiMaster = check.ReadGanetiMaster(m.cfg.Paths)
+	s.SSHDUnit = check.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
 
@@ -121,7 +120,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 		m.deriveClientFiles(ctx, v)
 	}
 
-	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Unsaved: m.keeper.Unsaved()}
+	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: check.ListModeFaults(m.cfg.Paths), Unsaved: m.keeper.Unsaved()}
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut = m.shutKeys(ctx)
@@ -173,7 +172,7 @@ func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearc
 	if m.candidate(m.keeper.View()) {
 		own = m.cfg.Paths.SSHDir()
 	}
-	return report.KeyCopies(m.cfg.Paths, account.Home, own, keys)
+	return check.KeyCopies(m.cfg.Paths, account.Home, own, keys)
 }
 
 // shutKeys returns the candidates' keys that are in authorized_keys but do not work, because their
@@ -188,5 +187,5 @@ func (m *member) shutKeys(ctx context.Context) []rpc.ShutKey {
 	if err != nil {
 		return nil // serveState reports this error
 	}
-	return report.ShutKeys(texts, sshd.Authorized(v.Map.Map), m.cfg.now())
+	return check.ShutKeys(texts, sshd.Authorized(v.Map.Map), m.cfg.now())
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/noded/report"
+	"rolekey/noded/check"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -36,7 +36,7 @@ func TestKeyCopies(t *testing.T) {
 	if got, _ := m.keyCopies([]cluster.SSHKey{own[0].Public}); len(got) != 1 || got[0].Path != copied {
 		t.Errorf("found %+v", got)
 	}
-	if modes := report.WrongModes(h.cfg.Paths); len(modes) != 0 {
+	if modes := check.WrongModes(h.cfg.Paths); len(modes) != 0 {
 		t.Errorf("modes: %q", modes)
 	}
 }

@@ -34,7 +34,7 @@ type repairResult struct {
 
 // repairFindings repairs the findings in report that can be repaired safely, and logs what the
 // administrator must do about the others. Logins that fail in the check after the repairs are added to
-// report.Coverage.
+// check.Coverage.
 //
 // It stores no checkpoint: a new master verifies again, and every repair is safe to repeat.
 func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *verify.Report) (repairResult, error) {

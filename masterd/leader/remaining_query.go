@@ -210,7 +210,7 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 
 // storeReport stores an access report from node n. The argument number is the sequence number of the
 // request. If a report from a later request is already stored, storeReport does nothing. The remaining
-// access seen in the previous report is carried over in report.Earlier.
+// access seen in the previous report is carried over in check.Earlier.
 func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *access.Report, number int) {
 	w.updateAnswers(n, func(a *accessAnswers) {
 		if number <= a.stored {

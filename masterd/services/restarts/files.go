@@ -35,7 +35,7 @@ type Files struct {
 func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []Files) {
 	list := s.GrantsOf(n.UUID)
 	entry := s.Roster().Node(n.UUID)
-	// report.List normally shows whether the node has applied its current grants. A problem with a
+	// check.List normally shows whether the node has applied its current grants. A problem with a
 	// single grant keeps the node from updating that digest, however. In that case, rely on each
 	// grant's own Outdated flag.
 	hasProblem := slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" })
