@@ -20,7 +20,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/unitctl"
-	"rolekey/noded/entry"
+	"rolekey/noded/enroll"
 	"rolekey/noded/masterip"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshcommand"
@@ -213,7 +213,7 @@ func (c *Config) setDefaultDependencies() {
 	}
 
 	if c.listMachineAddresses == nil {
-		c.listMachineAddresses = entry.MachineAddresses
+		c.listMachineAddresses = enroll.MachineAddresses
 	}
 	if c.FileTime == nil {
 		c.FileTime = fileTime

@@ -10,13 +10,13 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/noded/entry"
+	"rolekey/noded/enroll"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
 
-func (d *Daemon) newInstaller() *entry.Installer {
-	return entry.New(entry.Config{
+func (d *Daemon) newInstaller() *enroll.Installer {
+	return enroll.New(enroll.Config{
 		Paths:     d.cfg.Paths,
 		Addresses: d.cfg.Addresses,
 		Ports:     d.cfg.Ports,
@@ -25,11 +25,11 @@ func (d *Daemon) newInstaller() *entry.Installer {
 		Log:       d.log,
 		Audit:     d.audit,
 		Masterd:   d.masterd,
-		World: entry.World{
+		World: enroll.World{
 			Listen:    d.cfg.Listen,
 			Dial:      d.cfg.Dial,
 			Addresses: d.cfg.listMachineAddresses,
-			Source:    entry.Source,
+			Source:    enroll.Source,
 			SSHD:      d.sshd.Shown,
 			RootKey:   d.firstKey,
 		},

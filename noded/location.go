@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/access"
-	"rolekey/noded/entry"
+	"rolekey/noded/enroll"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -168,7 +168,7 @@ func (d *Daemon) servePeers(_ context.Context, r *rpc.PeersRequest) (any, error)
 		return nil, err
 	}
 	for _, p := range r.Peers {
-		if err := entry.CheckAddresses(p.Addresses); err != nil {
+		if err := enroll.CheckAddresses(p.Addresses); err != nil {
 			return nil, err
 		}
 	}

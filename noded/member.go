@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded/access"
 	"rolekey/noded/blocklist"
-	"rolekey/noded/entry"
+	"rolekey/noded/enroll"
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
@@ -36,7 +36,7 @@ import (
 
 // Names of the files in the node directory that package paths does not define.
 const (
-	gossipFile = entry.GossipFile
+	gossipFile = enroll.GossipFile
 	termFile   = "term"
 	sweepFile  = "sweep.json" // unfinished revocation of SSH sessions, saved if closing them failed
 	hostsFile  = "sshd.json"  // sshd's ports at the time when they last matched the roster

@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/entry"
+	"rolekey/noded/enroll"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -32,7 +32,7 @@ const retryStart = time.Second
 type Daemon struct {
 	*machine
 	audit *audit.Log
-	entry *entry.Installer
+	entry *enroll.Installer
 
 	// turn is a lock that allows only one change of this machine's cluster membership at a time, such
 	// as an init, join or leave.
@@ -44,9 +44,9 @@ type Daemon struct {
 	phase   string    // "initializing" or "joining" during those operations, otherwise ""
 	changed task.Bell // signalled when member or problem changes
 
-	starting chan struct{}              // lock held while a member is being started
-	leaving  atomic.Bool                // set during a leave, to keep the member from restarting
-	first    atomic.Pointer[entry.News] // initial map and beacon for the next member that starts
+	starting chan struct{}               // lock held while a member is being started
+	leaving  atomic.Bool                 // set during a leave, to keep the member from restarting
+	first    atomic.Pointer[enroll.News] // initial map and beacon for the next member that starts
 	wake     chan struct{}
 }
 
@@ -222,7 +222,7 @@ func (d *Daemon) runningMember() *running {
 // startUp makes the daemon start as a cluster member after a new node identity was installed, and waits
 // for the start to finish. The map and beacon in n are applied before any call is served, because the
 // master's first request follows immediately and needs a fresh map.
-func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
+func (d *Daemon) startUp(ctx context.Context, n enroll.News) error {
 	d.first.Store(&n)
 	task.Poke(d.wake)
 

@@ -34,7 +34,7 @@ var layers = map[string][]layer{
 		{
 			name: "tasks",
 			packages: []string{
-				"noded/entry", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys", "noded/services",
+				"noded/enroll", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys", "noded/services",
 				"noded/upkeep", "noded/check",
 			},
 			why: "a task can be tested without a daemon",
@@ -175,7 +175,7 @@ var restrictions = []restriction{
 	{
 		packages: []string{"noded/identity", "noded/rootkey"},
 		importers: []string{
-			"noded", "noded/entry", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys",
+			"noded", "noded/enroll", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys",
 			"tools/internal/ganeti/host",
 		},
 		why: "it gives access to the node's private keys",
@@ -186,7 +186,7 @@ var restrictions = []restriction{
 		why:       "it changes who can log in, or ends sessions",
 	},
 	{
-		packages:  []string{"noded/entry", "noded/blocklist", "noded/grantfiles", "noded/hooks", "noded/rolekeys"},
+		packages:  []string{"noded/enroll", "noded/blocklist", "noded/grantfiles", "noded/hooks", "noded/rolekeys"},
 		importers: []string{"noded"},
 		why:       "it installs or destroys credentials, or runs scripts as root, so the daemon must check the order",
 	},

@@ -1,4 +1,4 @@
-// Package entry turns a machine into a node of a cluster. It bootstraps a new cluster (Init), joins an
+// Package enroll turns a machine into a node of a cluster. It bootstraps a new cluster (Init), joins an
 // existing one (Join), or restores a cluster from a backup (Restore). Erase removes the state that
 // these operations have written to disk.
 //
@@ -10,4 +10,4 @@
 // verified starting from it.
 //
 // Of noded's other packages, this package imports only noded/identity.
-package entry
+package enroll
