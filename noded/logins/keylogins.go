@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/keylogins"
 	"rolekey/noded/internal/systemd"
+	"rolekey/noded/keylogins"
 	"rolekey/rpc"
 )
 

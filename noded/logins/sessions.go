@@ -16,9 +16,9 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/keylogins"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
+	"rolekey/noded/keylogins"
 	"rolekey/noded/processes"
 )
 
