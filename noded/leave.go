@@ -17,8 +17,8 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded/check"
 	"rolekey/noded/identity"
+	"rolekey/noded/mapsync"
 	"rolekey/noded/masterip"
-	"rolekey/noded/news"
 	"rolekey/noded/rolekeys"
 	"rolekey/noded/ssconf"
 	"rolekey/rpc"
@@ -194,7 +194,7 @@ func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool)
 		if err == nil {
 			answered++
 		}
-		dropped = dropped || errors.Is(err, news.ErrRemoved)
+		dropped = dropped || errors.Is(err, mapsync.ErrRemoved)
 	}
 	return answered, dropped
 }

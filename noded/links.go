@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/noded/blocklist"
 	"rolekey/noded/identity"
-	"rolekey/noded/news"
+	"rolekey/noded/mapsync"
 	"rolekey/rpc"
 )
 
@@ -107,11 +107,11 @@ func (m *member) serve(ctx context.Context) error {
 
 // connect creates an RPC client. To look up other nodes, the client gets the current map and roster by
 // calling view(). The argument hints supplies additional addresses.
-func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
+func (m *member) connect(view func() *candmap.View, hints *mapsync.Hints) (*rpc.Client, error) {
 	return rpc.NewClient(m.makeClientConfig(view, hints))
 }
 
-func (m *member) makeClientConfig(view func() *candmap.View, hints *news.Hints) rpc.ClientConfig {
+func (m *member) makeClientConfig(view func() *candmap.View, hints *mapsync.Hints) rpc.ClientConfig {
 	return rpc.ClientConfig{
 		Certificate: m.certs.Caller.TLS,
 		Roots:       m.certs.Roots,

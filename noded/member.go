@@ -21,9 +21,8 @@ import (
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
 	"rolekey/noded/logins"
+	"rolekey/noded/mapsync"
 	"rolekey/noded/masterip"
-	"rolekey/noded/news"
-	"rolekey/noded/overruled"
 	"rolekey/noded/reach"
 	"rolekey/noded/rolekeys"
 	"rolekey/noded/services"
@@ -58,10 +57,10 @@ type member struct {
 	address   *masterip.Holder
 	logins    *logins.Sessions
 	upkeep    *upkeep.Reconciler
-	feed      *news.Feed
+	feed      *mapsync.Feed
 	role      *rolekeys.Keys
 	hooks     *hooks.Runner
-	overruled *overruled.OverruledRecord
+	overruled *mapsync.OverruledRecord
 	hosts     *hostkeys.Watch
 	reach     *reach.Reach
 	grants    *services.Follower
@@ -166,7 +165,7 @@ func (m *member) openKeeper() error {
 	}
 
 	m.announced.Store(m.view()) // the initial view needs no notification: each loop reads it at startup
-	m.overruled = overruled.NewOverruledRecord(overruled.OverruledConfig{
+	m.overruled = mapsync.NewOverruledRecord(mapsync.OverruledConfig{
 		File:   m.file(overruledFile),
 		Keeper: m.keeper,
 		Store:  store,
@@ -183,7 +182,7 @@ func (m *member) open(ctx context.Context) (err error) {
 		return err
 	}
 
-	hints := news.OpenHints(m.cfg.Paths.NodeDir(), m.log)
+	hints := mapsync.OpenHints(m.cfg.Paths.NodeDir(), m.log)
 	m.hosts = m.newHosts()
 	if m.client, err = m.connect(m.view, hints); err != nil {
 		return err
@@ -201,13 +200,13 @@ func (m *member) open(ctx context.Context) (err error) {
 	return nil
 }
 
-func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
+func (m *member) newFeed(hints *mapsync.Hints) (*mapsync.Feed, error) {
 	own := m.id.Addresses[0]
 	if n := m.self(); n != nil {
 		own = n.Addresses[0]
 	}
 
-	return news.New(news.Config{
+	return mapsync.New(mapsync.Config{
 		Cluster: m.id.Cluster,
 		Self:    m.id.Node,
 		Keeper:  m.keeper,
@@ -215,7 +214,7 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 		Client:  m.client,
 		Hints:   hints,
 		Clocks:  m.cfg.clocks(),
-		Connect: func(known *candmap.View) (news.Client, error) {
+		Connect: func(known *candmap.View) (mapsync.Client, error) {
 			return m.connect(func() *candmap.View { return known }, hints)
 		},
 		KeyFile: m.file(gossipFile),

@@ -3,12 +3,12 @@ package noded
 import (
 	"context"
 
-	"rolekey/noded/news"
+	"rolekey/noded/mapsync"
 	"rolekey/noded/reach"
 	"rolekey/rpc"
 )
 
-func (m *member) newReach(hints *news.Hints) *reach.Reach {
+func (m *member) newReach(hints *mapsync.Hints) *reach.Reach {
 	return reach.New(reach.Config{
 		Paths:     m.cfg.Paths,
 		Self:      m.id,

@@ -19,7 +19,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/task"
 	"rolekey/internal/testing/memnet"
-	"rolekey/noded/news"
+	"rolekey/noded/mapsync"
 	"rolekey/noded/reach"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -32,7 +32,7 @@ type light struct {
 	keeper  *candmap.Keeper
 	server  *rpc.Server
 	client  *rpc.Client
-	feed    *news.Feed
+	feed    *mapsync.Feed
 	changes task.Bell
 	deaf    atomic.Bool // deliveries do not reach it
 
@@ -107,7 +107,7 @@ func (n *light) connect(e *env, roots func() *pki.Roots, st candmap.Store) (err 
 		return err
 	}
 
-	hints := news.OpenHints(e.dir, zap.NewNop())
+	hints := mapsync.OpenHints(e.dir, zap.NewNop())
 	client := func(view func() *candmap.View) (*rpc.Client, error) {
 		return rpc.NewClient(rpc.ClientConfig{
 			Certificate: n.identity.get, Roots: roots, View: view,
@@ -119,9 +119,9 @@ func (n *light) connect(e *env, roots func() *pki.Roots, st candmap.Store) (err 
 	if n.client, err = client(n.keeper.View); err != nil {
 		return err
 	}
-	n.feed, err = news.New(news.Config{
+	n.feed, err = mapsync.New(mapsync.Config{
 		Cluster: n.keeper.View().Map.Cluster, Self: n.id, Keeper: n.keeper, Store: st, Client: n.client, Hints: hints,
-		Connect: func(known *candmap.View) (news.Client, error) {
+		Connect: func(known *candmap.View) (mapsync.Client, error) {
 			return client(func() *candmap.View { return known })
 		},
 		KeyFile: keyFile,

@@ -1,0 +1,16 @@
+package mapsync
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/rollbacktest"
+	"rolekey/rpc"
+)
+
+func TestOlderReleasesReadOverruled(t *testing.T) {
+	rollbacktest.CheckFile[rpc.Overruled, struct {
+		Version              struct{ Epoch, Version uint64 }
+		Hash                 string
+		Candidates, Unlisted []struct{ UUID, Name string }
+	}](t)
+}
