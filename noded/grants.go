@@ -10,7 +10,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/grantfiles"
 	"rolekey/noded/services"
 	"rolekey/noded/units"
 	"rolekey/rpc"
@@ -29,8 +28,8 @@ const grantsTime = 15 * time.Second
 // state to the master.
 const settleTime = 50 * time.Second
 
-func (m *machine) grantFiles() (*grantfiles.Store, error) {
-	return grantfiles.OpenStore(grantfiles.StoreConfig{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
+func (m *machine) grantFiles() (*services.Store, error) {
+	return services.OpenStore(services.StoreConfig{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
 }
 
 // prepareGrants creates the components that write the files granted to this node's services and reload

@@ -77,7 +77,7 @@ func TestKilledWhileRenewing(t *testing.T) {
 const fileOperations = "fsync,rename,renameat,renameat2,linkat,symlinkat,unlinkat,mkdirat"
 
 // TestKilledAtFileOperations kills noded when one of its threads changes a folder for the Nth
-// time, because strace counts for each thread. The tests of noded/grantfiles crash at every
+// time, because strace counts for each thread. The tests of noded/services crash at every
 // single operation.
 func TestKilledAtFileOperations(t *testing.T) {
 	w := up(t)

@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"rolekey/internal/task"
-	"rolekey/noded/grantfiles"
+	"rolekey/noded/services"
 	"rolekey/noded/units"
 )
 
 // serve does for services what noded does, on the machine of folders.sh. It prints what
 // happens.
 func serve(t *testing.T) {
-	s, err := grantfiles.OpenStore(grantfiles.StoreConfig{Dir: "/var/lib/rolekey/grants"})
+	s, err := services.OpenStore(services.StoreConfig{Dir: "/var/lib/rolekey/grants"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package grantfiles
+package services
 
 import (
 	"errors"

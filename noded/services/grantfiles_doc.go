@@ -21,4 +21,5 @@
 //
 // A Store may be used concurrently. Updates of different grants run in parallel, so that the disk can
 // combine their writes.
-package grantfiles
+
+package services
