@@ -8,13 +8,12 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/shadowfile"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
 func (s *Server) describeVisitor(a sshkeys.Account) sshkeys.Visitor {
-	return sshkeys.Visitor{Groups: groupsOf(a), Locked: shadowfile.IsPasswordLocked(s.cfg.Paths, a.Name)}
+	return sshkeys.Visitor{Groups: groupsOf(a), Locked: IsPasswordLocked(s.cfg.Paths, a.Name)}
 }
 
 // JudgePeople returns the keys of the given people that sshd would refuse. A person may be allowed to

@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/shadowfile"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -57,7 +56,7 @@ func (c *LoginKinds) List(ctx context.Context, server *sshd.Server, set *sshd.Se
 		return []LoginKind{{Files: describeFiles(set, set.Reads()), account: outcome{KeyUnsure, readiness.CauseNoConfig, ""}}}
 	}
 
-	who := sshkeys.Visitor{Locked: shadowfile.IsPasswordLocked(at, set.Account.Name)}
+	who := sshkeys.Visitor{Locked: sshd.IsPasswordLocked(at, set.Account.Name)}
 	if slices.ContainsFunc(samples, func(s sshkeys.Sample) bool { return s.Config.ChecksGroups() }) {
 		who.Groups = sshd.ListGroups(ctx, set.Account.Name)
 	}

@@ -1,5 +1,6 @@
 // Package shadowfile reads the state of an account's password from /etc/shadow.
-package shadowfile
+
+package sshd
 
 import (
 	"os"
