@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/check"
-	"rolekey/noded/internal/emergency"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
@@ -87,9 +86,9 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 }
 
 // describeEmergencyKeys converts found to the form in which the node reports it to the master.
-func describeEmergencyKeys(found emergency.EmergencyKeys) readiness.Node {
+func describeEmergencyKeys(found sshfiles.EmergencyKeys) readiness.Node {
 	listFirst := func(keys []cluster.SSHKey) *[]string {
-		return new(emergency.ListFingerprints(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
+		return new(sshfiles.ListFingerprints(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
 	}
 
 	r := readiness.Node{Obstacle: found.Obstacle}
@@ -111,7 +110,7 @@ func describeEmergencyKeys(found emergency.EmergencyKeys) readiness.Node {
 // root only from their own networks.
 func listPossibleEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) ([]string, *readiness.Obstacle) {
 	found := files.ListEmergencyKeys(ctx, set)
-	return emergency.ListFingerprints(slices.Concat(found.Keys, found.Unsure)), found.Obstacle
+	return sshfiles.ListFingerprints(slices.Concat(found.Keys, found.Unsure)), found.Obstacle
 }
 
 // nameSharedAccount returns the name of the given account if it is a shared login account, from which

@@ -29,7 +29,6 @@ import (
 	"rolekey/noded/ssconf"
 	"rolekey/noded/sshfiles"
 	"rolekey/noded/units"
-	"rolekey/noded/upkeep"
 	"rolekey/rpc"
 )
 
@@ -56,7 +55,7 @@ type member struct {
 	facts     *ssconf.Files
 	address   *masterip.Holder
 	logins    *logins.Sessions
-	upkeep    *upkeep.Reconciler
+	upkeep    *sshfiles.Reconciler
 	feed      *mapsync.Feed
 	role      *rolekeys.Keys
 	hooks     *hooks.Runner
@@ -125,7 +124,7 @@ func (m *member) prepare() {
 	m.prepareGrants()
 	m.logins = m.newSessions()
 
-	m.upkeep = upkeep.NewReconciler(upkeep.ReconcilerConfig{
+	m.upkeep = sshfiles.NewReconciler(sshfiles.ReconcilerConfig{
 		Files:     m.ssh,
 		Sessions:  m.logins,
 		View:      m.view,

@@ -27,7 +27,6 @@ import (
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/sshfiles"
-	"rolekey/noded/upkeep"
 	"rolekey/rpc"
 )
 
@@ -142,7 +141,7 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 		SSHD: func(context.Context) (logins.SSHD, error) { return logins.SSHD{Account: "nobody here"}, nil },
 		File: filepath.Join(t.TempDir(), "sweep"), Step: func(string) error { sweeps++; return nil }, Log: zap.NewNop(),
 	})
-	u := upkeep.NewReconciler(upkeep.ReconcilerConfig{
+	u := sshfiles.NewReconciler(sshfiles.ReconcilerConfig{
 		Files:    newSSHFiles(t, paths.Layout{Root: t.TempDir()}, clock),
 		Sessions: sessions,
 		View:     func() *candmap.View { return view }, Trust: func() sshfiles.Trust { return sshfiles.Trust{Fresh: true, Last: now} },
@@ -166,7 +165,7 @@ func TestKeysFollowCorrectedClock(t *testing.T) {
 	ct.SetPeople(m, ct.Person("bob", 1))
 	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
 	at, news := paths.Layout{Root: t.TempDir()}, new(task.Bell)
-	u := upkeep.NewReconciler(upkeep.ReconcilerConfig{
+	u := sshfiles.NewReconciler(sshfiles.ReconcilerConfig{
 		Files: newSSHFiles(t, at, clock), News: news, Now: clock, Unwatched: true, Log: zap.NewNop(),
 		Sessions: logins.New(logins.Config{File: filepath.Join(t.TempDir(), "sweep"), Log: zap.NewNop()}),
 		View:     func() *candmap.View { return view },
@@ -195,7 +194,7 @@ func TestG4OlderViewWithdrawsNoRevocation(t *testing.T) {
 	ct.SetPeople(m, ct.Person("bob", 1))
 	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
 	sessions := logins.New(logins.Config{File: filepath.Join(t.TempDir(), "sweep"), Log: zap.NewNop()})
-	u := upkeep.NewReconciler(upkeep.ReconcilerConfig{
+	u := sshfiles.NewReconciler(sshfiles.ReconcilerConfig{
 		Files: newSSHFiles(t, at, func() time.Time { return now }), Sessions: sessions, Unwatched: true, Log: zap.NewNop(),
 		View: func() *candmap.View { return view }, Trust: func() sshfiles.Trust { return sshfiles.Trust{Fresh: true, Last: now} },
 	})

@@ -11,8 +11,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/emergency"
-	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -77,7 +75,7 @@ func (f *Files) newDisabling(v *candmap.View, q *rpc.DisableLinesRequest) (d *di
 	for _, print := range q.Keys {
 		d.wanted[print] = true
 	}
-	d.earlier, err = keyhistory.ListEarlierKeys(v.Map, q.Maps)
+	d.earlier, err = ListEarlierKeys(v.Map, q.Maps)
 	return d, err
 }
 
@@ -197,7 +195,7 @@ func (d *disabling) hasOtherEmergencyKey(ctx context.Context, set *sshd.Settings
 		logins[i] = l.AssumeAdmitted()
 	}
 
-	search := d.newEmergencySearch(set, emergency.ReadMachineKeys(d.cfg.Paths, set.Account).Has)
+	search := d.newEmergencySearch(set, ReadMachineKeys(d.cfg.Paths, set.Account).Has)
 	return slices.ContainsFunc(search.Find(logins).Keys, func(k cluster.SSHKey) bool { return !d.isWanted(k) })
 }
 

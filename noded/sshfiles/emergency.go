@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/readiness"
-	"rolekey/noded/internal/emergency"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -18,8 +17,8 @@ import (
 // ListEmergencyKeys returns the emergency keys: the keys that open the account by an unrestricted line
 // that Rolekey did not write. Revoked keys and machines' keys are left out, and administrators' keys
 // come last.
-func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) emergency.EmergencyKeys {
-	found := f.findEmergencyKeys(ctx, set, emergency.ReadMachineKeys(f.cfg.Paths, set.Account).Has)
+func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) EmergencyKeys {
+	found := f.findEmergencyKeys(ctx, set, ReadMachineKeys(f.cfg.Paths, set.Account).Has)
 	found.Keys = f.sortPeopleLast(found.Keys)
 	found.Unsure = f.sortPeopleLast(found.Unsure)
 	return found
@@ -39,7 +38,7 @@ func (f *Files) sortPeopleLast(keys []cluster.SSHKey) []cluster.SSHKey {
 
 // findEmergencyKeys judges the unrestricted keys that Rolekey did not write. isOfMachine recognizes the
 // lines with machines' keys.
-func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) emergency.EmergencyKeys {
+func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) EmergencyKeys {
 	search := f.newEmergencySearch(set, isOfMachine)
 	logins := f.logins.List(ctx, f.cfg.SSHD, set, f.cfg.Paths)
 	found := search.Find(logins)
@@ -52,7 +51,7 @@ func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfM
 	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
 		alone := logins[0]
 		alone.Files = []sshkeys.File{set.File(path)}
-		return !f.hasBlock(path) || len(search.Find([]emergency.LoginKind{alone}).Keys) > 0
+		return !f.hasBlock(path) || len(search.Find([]LoginKind{alone}).Keys) > 0
 	})
 	if len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) < len(earlier) {
 		found.Doubt(readiness.CauseNotReloaded, earlier[0])
@@ -60,7 +59,7 @@ func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfM
 	return found
 }
 
-func (f *Files) newEmergencySearch(set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) emergency.EmergencySearch {
+func (f *Files) newEmergencySearch(set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) EmergencySearch {
 	read := func(path string) ([]sshkeys.ForeignKey, error) {
 		text, err := readKeys(path)
 		if errors.Is(err, syscall.EISDIR) { // sshd skips a directory
@@ -71,7 +70,7 @@ func (f *Files) newEmergencySearch(set *sshd.Settings, isOfMachine func(sshkeys.
 		}
 		return f.listForeignKeys(path, f.owner(), text), nil
 	}
-	return emergency.EmergencySearch{Account: set.Account, Now: f.cfg.Now(), Read: read, IsRevoked: f.newRevocationCheck(set), IsOfMachine: isOfMachine}
+	return EmergencySearch{Account: set.Account, Now: f.cfg.Now(), Read: read, IsRevoked: f.newRevocationCheck(set), IsOfMachine: isOfMachine}
 }
 
 // ListUnrestrictedKeys returns the keys in the files set.Targets that sshd accepts from any address,
@@ -102,7 +101,7 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 // and if not, why. A wrong answer can lock everybody out, and the master's knowledge of the other nodes'
 // keys is not at hand. So a key does not count if it may be a machine's.
 func (f *Files) describeOwnKey(ctx context.Context, set *sshd.Settings) rpc.LeaveReply {
-	found := f.findEmergencyKeys(ctx, set, emergency.ReadMachineKeys(f.cfg.Paths, set.Account).MayHave)
+	found := f.findEmergencyKeys(ctx, set, ReadMachineKeys(f.cfg.Paths, set.Account).MayHave)
 	if len(found.Keys) > 0 {
 		return rpc.LeaveReply{}
 	}

@@ -14,8 +14,6 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/textform"
-	"rolekey/noded/internal/emergency"
-	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -48,8 +46,8 @@ type Config struct {
 // Rolekey authorizes passes through Authorize, and comes from a verified map (guarantee G10).
 type Files struct {
 	cfg     Config
-	history func() *keyhistory.KeyHistory // the keys that maps have listed; loaded on first use
-	places  func() *keyPlaces             // the key files that noded has written; loaded on first use
+	history func() *KeyHistory // the keys that maps have listed; loaded on first use
+	places  func() *keyPlaces  // the key files that noded has written; loaded on first use
 
 	// hostNodes returns the nodes whose lines in known_hosts are this cluster's. They are loaded on
 	// first use, and guarded by mu.
@@ -59,7 +57,7 @@ type Files struct {
 	rosterHosts sync.Mutex
 
 	foreign foreignCache
-	logins  emergency.LoginKinds
+	logins  LoginKinds
 
 	// quick is a mutex that is never held during I/O, so that SSH sessions can be ended while the disk
 	// stalls. It guards keys.former. To change the fields filter, keys.until or keys.lease, hold both

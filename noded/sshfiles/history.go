@@ -7,13 +7,12 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
 
-func (f *Files) openHistory() *keyhistory.KeyHistory {
-	h, err := keyhistory.OpenKeyHistory(f.cfg.Paths, f.cfg.Cluster, f.cfg.Node)
+func (f *Files) openHistory() *KeyHistory {
+	h, err := OpenKeyHistory(f.cfg.Paths, f.cfg.Cluster, f.cfg.Node)
 	if err != nil {
 		f.cfg.Log.Warn("only the keys of the stored maps are recognised outside the cluster's markers", zap.Error(err))
 	}

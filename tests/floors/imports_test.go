@@ -32,7 +32,7 @@ func TestCheckImport(t *testing.T) {
 		{"noded/rootkey", "noded/rootkey", true, ""},
 		{"noded/rootkey", "noded", true, "machine is below daemon"},
 		{"noded/rootkey", "noded/masterip", false, "machine is below mechanisms"},
-		{"noded/sshfiles", "noded/upkeep", false, "mechanisms is below tasks"},
+		{"noded/sshfiles", "noded/sshfiles", false, "mechanisms is below tasks"},
 		{"masterd/consensus", "masterd/state", false, ""},
 		{"masterd/state", "masterd/consensus", false, "state is below storage"},
 		{"masterd/recovery", "masterd", false, "storage is below daemon"},
@@ -46,7 +46,7 @@ func TestCheckImport(t *testing.T) {
 		{"internal/safetext", "internal/report/finding", false, "basics is below findings"},
 
 		// New packages.
-		{"noded/upkeep", "noded/internal/extra", false, ""},
+		{"noded/sshfiles", "noded/internal/extra", false, ""},
 		{"noded/internal/extra", "noded/sshd", false, ""},
 		{"masterd/internal/extra", "internal/safetext", false, ""},
 		{"masterd/ops/extra", "masterd/engine", false, ""},

@@ -35,7 +35,7 @@ var layers = map[string][]layer{
 			name: "tasks",
 			packages: []string{
 				"noded/enroll", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys", "noded/services",
-				"noded/upkeep", "noded/check",
+				"noded/sshfiles", "noded/check",
 			},
 			why: "a task can be tested without a daemon",
 		},
@@ -182,7 +182,7 @@ var restrictions = []restriction{
 	},
 	{
 		packages:  []string{"noded/sshfiles", "noded/logins"},
-		importers: []string{"noded", "noded/upkeep", "noded/reach", "noded/check"},
+		importers: []string{"noded", "noded/sshfiles", "noded/reach", "noded/check"},
 		why:       "it changes who can log in, or ends sessions",
 	},
 	{

@@ -8,7 +8,8 @@
 // looking for new sessions with that key. So it is told only afterwards that sshd refuses the key.
 //
 // The kernel reports changes of the files. In case it does not, Run also reads the files regularly.
-package upkeep
+
+package sshfiles
 
 import (
 	"cmp"
@@ -28,16 +29,15 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshd"
-	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
 )
 
 // ReconcilerConfig holds the dependencies of an Upkeep.
 type ReconcilerConfig struct {
-	Files     *sshfiles.Files
+	Files     *Files
 	Sessions  *logins.Sessions
 	View      func() *candmap.View
-	Trust     func() sshfiles.Trust
+	Trust     func() Trust
 	Until     func() time.Time // returns when sessions opened with nodes' keys expire; zero means never
 	News      *task.Bell       // signals that the view or its freshness has changed
 	Unwatched bool             // if true, only poll the files, without kernel notifications
@@ -152,7 +152,7 @@ func (u *Reconciler) revokeWritten(ctx context.Context, v *candmap.View, admitte
 // hasOnlyAllowedKeys reports whether v allows all of the cluster's keys in authorized_keys. That can be
 // true even after a failed write: on a full disk, revoked keys are disabled, while new keys are
 // missing.
-func (u *Reconciler) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
+func (u *Reconciler) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t Trust) bool {
 	nodes, people, err := u.cfg.Files.Written(ctx)
 	allowed := logins.Access{Ours: sshd.Authorized(v.Map.Map), People: u.cfg.Files.People(v, t)}
 	return err == nil && u.cfg.View() == v && allowed.Includes(logins.Access{Ours: nodes, People: people})
@@ -302,7 +302,7 @@ func changesKnownHosts(old, next *candmap.View) bool {
 	case sshd.Managed(old) != sshd.Managed(next), sshd.ForbidsReach(old) != sshd.ForbidsReach(next):
 		return true
 	}
-	return old.Roster != next.Roster && !reflect.DeepEqual(sshfiles.Hosts(old.Roster), sshfiles.Hosts(next.Roster))
+	return old.Roster != next.Roster && !reflect.DeepEqual(Hosts(old.Roster), Hosts(next.Roster))
 }
 
 // untilNextExpiry returns the time until the next person's access expires. The result is capped at the

@@ -4,7 +4,8 @@
 // A machine that leaves its cluster deletes the administrators' keys if it has an emergency key, so a
 // wrong answer can lock everybody out. Each check therefore has three outcomes (Verdict), and a key
 // counts only if all checks are certain. noded/sshfiles/README.rst gives the rules.
-package emergency
+
+package sshfiles
 
 import (
 	"rolekey/cluster"

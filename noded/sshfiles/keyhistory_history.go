@@ -3,7 +3,8 @@
 // noded needs the record to recognise its own lines in authorized_keys after another program has moved
 // them outside the BEGIN and END markers, to know which keys a map has revoked, and to name the
 // owner of such a key in the audit log. The history grants no access.
-package keyhistory
+
+package sshfiles
 
 import (
 	"bytes"

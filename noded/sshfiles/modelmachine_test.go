@@ -1,4 +1,4 @@
-package emergency_test
+package sshfiles_test
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package keyhistory
+package sshfiles
 
 import (
 	"os"

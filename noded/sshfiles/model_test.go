@@ -1,4 +1,4 @@
-package emergency_test
+package sshfiles_test
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/noded/internal/emergency"
 	"rolekey/noded/sshd"
+	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
 )
 
@@ -71,7 +71,7 @@ func (m modelCheck) judge(t *testing.T, c modelCase) (v verdicts, refuses func(.
 	v.isListed = slices.Contains(sources.Files, modelDir+"/home/"+c.keyFile)
 	v.isPartial = err != nil
 
-	search := emergency.EmergencySearch{
+	search := sshfiles.EmergencySearch{
 		Account: set.Account,
 		Now:     time.Now(),
 		Read: func(path string) ([]sshkeys.ForeignKey, error) {
@@ -81,7 +81,7 @@ func (m modelCheck) judge(t *testing.T, c modelCase) (v verdicts, refuses func(.
 		IsRevoked:   func(k cluster.SSHKey) bool { return !k.Equal(key) },
 		IsOfMachine: func(sshkeys.ForeignKey) bool { return false },
 	}
-	switch found := search.Find(new(emergency.LoginKinds).List(t.Context(), server, set, at)); {
+	switch found := search.Find(new(sshfiles.LoginKinds).List(t.Context(), server, set, at)); {
 	case len(found.Keys) > 0:
 		v.emergency = counted
 	case found.IsCertain():
