@@ -1,7 +1,8 @@
 // Package loopback picks the source address for connections to the local sshd that end without a login.
 // sshd, sshguard and fail2ban block the source addresses of such connections, so the address must not
 // be one that is used for traffic between machines.
-package loopback
+
+package sshprobe
 
 import (
 	"math/rand/v2"

@@ -1,4 +1,4 @@
-package loopback
+package sshprobe
 
 import (
 	"net/netip"
