@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded/access"
 	"rolekey/noded/check"
-	"rolekey/noded/internal/proctable"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -89,7 +89,7 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, so
 	out := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}
 	keyChanges, _ := m.keyHealth.changes.readCount()
 	basis := enforced{v.At(), m.upkeep.Follows(v), keyChanges, cluster.DigestOf(fmt.Append(nil, sought))}
-	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
+	ctx = system.WithLook(m.sshd.ShareEndpoints(ctx), system.BeginFull())
 
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, func(ctx context.Context) rpc.RootKeysReply { return m.listRootKeys(ctx, sought) })
 	_ = task.Pause(ctx, headStart, rootKeys.Done()) // ignore cancellation: the checks outlive ctx

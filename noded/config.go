@@ -19,12 +19,11 @@ import (
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/unitctl"
 	"rolekey/noded/enroll"
 	"rolekey/noded/masterip"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 	"rolekey/noded/units"
 	"rolekey/rpc"
 )
@@ -60,12 +59,12 @@ type Config struct {
 	Gossip      gossip.Network
 	FileTime    func(path string) (time.Time, error) // returns a file's modification time, on the same clock as Now
 	Kernel      masterip.Kernel                      // adds the cluster address to a network device
-	Processes   processes.ProcDir                    // process table to search for SSH logins; defaults to /proc
+	Processes   system.ProcDir                       // process table to search for SSH logins; defaults to /proc
 	Program     string                               // program for sshd's AuthorizedKeysCommand; defaults to this executable
 	ReloadSSHD  func(ctx context.Context, pidFile string) error
 	ReloadUnit  func(ctx context.Context, unit string) error // reloads a systemd unit; if nil, Units does it
 	// Units controls systemd. If both Units and ReloadUnit are nil, this machine's systemd is used.
-	Units unitctl.UnitManager
+	Units system.UnitManager
 	// ShowsHostKeys returns nil if the sshd at the given address presents the given host keys.
 	ShowsHostKeys func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
 	Unwatched     bool // disables inotify watches for file changes

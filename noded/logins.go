@@ -8,8 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/systemd"
 	"rolekey/noded/logins"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -42,7 +42,7 @@ func (m *member) newSessions() *logins.Sessions {
 	if m.cfg.Paths.Root != "" {
 		cfg.Local = m.cfg.Addresses // other nodes share this machine, so watch only this node's addresses
 	}
-	if host := systemd.OpenSystemd(m.cfg.Paths); host != nil {
+	if host := system.OpenSystemd(m.cfg.Paths); host != nil {
 		cfg.Journal, cfg.Logind = host, host
 	} else {
 		cfg.NoSystemd = m.cfg.Paths.Root == ""

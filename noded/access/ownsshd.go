@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/noded/internal/proctable"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -42,7 +42,7 @@ func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []c
 // cached process information first, and examines all processes only if that shows no listener on the
 // port.
 func ListEndpointsNear(ctx context.Context, server *sshd.Server, set *sshd.Settings, port uint16) ([]sshd.Endpoint, error) {
-	endpoints, err := server.ListEndpoints(proctable.WithLook(ctx, proctable.ForLogin), set)
+	endpoints, err := server.ListEndpoints(system.WithLook(ctx, system.ForLogin), set)
 	if slices.ContainsFunc(endpoints, func(e sshd.Endpoint) bool { return e.Address.Port() == port }) {
 		return endpoints, err
 	}

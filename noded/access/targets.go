@@ -12,9 +12,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -114,7 +114,7 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
 	}
 
-	sockets, err := processes.Proc.ListTCPListeners()
+	sockets, err := system.Proc.ListTCPListeners()
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -46,7 +45,7 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *s
 		return false, nil
 	}
 
-	sockets, err := processes.Proc.ListTCPListeners()
+	sockets, err := system.Proc.ListTCPListeners()
 	mayServeSSH := func(s socket) bool {
 		isTrusted := s.UID == 0 || int(s.UID) == os.Geteuid()
 		hasPort := s.Local.Port() == port || s.Local.Port() == set.Port
@@ -56,15 +55,15 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *s
 		return false, err
 	}
 
-	running, err := processes.Proc.ListOwnSSHDs()
-	hasSameFile := func(p processes.Process) bool {
+	running, err := system.Proc.ListOwnSSHDs()
+	hasSameFile := func(p system.Process) bool {
 		return cmp.Or(sshkeys.FindConfigFile(p.Title), defaultSSHDConfig) == server.ConfigFile()
 	}
 	if err != nil || slices.ContainsFunc(running, hasSameFile) {
 		return false, err
 	}
 
-	host := systemd.OpenSystemd(m.Paths)
+	host := system.OpenSystemd(m.Paths)
 	if host == nil {
 		return true, nil
 	}
@@ -80,7 +79,7 @@ func (m *Machine) isOwnAddress(a netip.Addr) bool {
 
 // listensOnNetwork reports whether unit has a TCP socket. Unix sockets and vsocks do not count: systemd
 // offers them by default, and keeps them open while sshd's service is stopped.
-func listensOnNetwork(unit systemd.SSHSocket) bool {
+func listensOnNetwork(unit system.SSHSocket) bool {
 	return slices.ContainsFunc(unit.Addresses, func(address string) bool {
 		return !strings.HasPrefix(address, "/") && !strings.HasPrefix(address, "@") && !strings.HasPrefix(address, "vsock:")
 	})

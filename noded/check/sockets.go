@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/paths"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // socket is a listening TCP or UDP socket.
-type socket = processes.Listener
+type socket = system.Listener
 
 // socketTable holds this machine's listening sockets, and can tell which of them belong to noded or
 // masterd.
@@ -28,7 +28,7 @@ type socketTable struct {
 }
 
 func readSocketTable(ctx context.Context, at paths.Layout) (*socketTable, error) {
-	sockets, err := processes.Proc.Listeners()
+	sockets, err := system.Proc.Listeners()
 	masterd, peerErr := identifyServer(ctx, at.MasterdSock())
 	return &socketTable{sockets, masterd}, errors.Join(err, peerErr)
 }
@@ -89,7 +89,7 @@ func (t *socketTable) belongsTo(s socket, daemon string) bool {
 }
 
 func hasSocket(pid int, s socket) (bool, error) {
-	dir := processes.Proc.File(pid, "fd")
+	dir := system.Proc.File(pid, "fd")
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		link, linkErr := os.Readlink(dir + "/" + e.Name())
@@ -118,11 +118,11 @@ func (h holder) String() string {
 
 // findHolder returns a process that has one of the sockets.
 func findHolder(sockets []socket) holder {
-	ids, _ := processes.Proc.IDs()
+	ids, _ := system.Proc.IDs()
 	for _, s := range sockets {
 		for _, id := range ids {
 			if has, _ := hasSocket(id.PID, s); has {
-				name, _ := os.ReadFile(processes.Proc.File(id.PID, "comm"))
+				name, _ := os.ReadFile(system.Proc.File(id.PID, "comm"))
 				return holder{id.PID, strings.TrimSpace(string(name))}
 			}
 		}

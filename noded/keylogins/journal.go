@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 )
 
 // progress records how far the journal of one boot has been read.
@@ -17,7 +17,7 @@ type progress struct {
 
 // advance moves p to the entry e, and reports whether e is new. journald can give several entries the
 // same time, so advance also returns a time for e that no other entry has.
-func (p *progress) advance(e systemd.Login) (unique time.Duration, isNew bool) {
+func (p *progress) advance(e system.Login) (unique time.Duration, isNew bool) {
 	if e.Monotonic > p.At {
 		*p = progress{At: e.Monotonic, Time: e.Time.UTC()}
 	}

@@ -18,7 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -81,7 +81,7 @@ type enforcement struct {
 
 // Add takes one entry of the journal. Entries must come in order, and those that the queue has seen
 // already are ignored. isRoot says whether the login was to the managed account.
-func (q *Queue) Add(e systemd.Login, isRoot bool) {
+func (q *Queue) Add(e system.Login, isRoot bool) {
 	defer q.progress.Ring()
 	q.mu.Lock()
 	defer q.mu.Unlock()

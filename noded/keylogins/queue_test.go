@@ -16,7 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	_ "rolekey/internal/testing/seeded"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -55,11 +55,11 @@ func (n *node) stop() {
 }
 
 // makeEntry returns the journal's entry for a login one second later.
-func (n *node) makeEntry(key string) systemd.Login {
+func (n *node) makeEntry(key string) system.Login {
 	n.now += time.Second
 	n.pid++
 	from := netip.AddrPortFrom(netip.MustParseAddr("192.0.2.77"), uint16(n.pid))
-	return systemd.Login{PID: n.pid, Monotonic: n.now, Time: booted.Add(n.now), From: from, Key: key}
+	return system.Login{PID: n.pid, Monotonic: n.now, Time: booted.Add(n.now), From: from, Key: key}
 }
 
 func (n *node) list() []rpc.KeyLogin { return n.ListAfter(remaining.Position{}).Logins }
@@ -80,13 +80,13 @@ func TestEachLoginIsKeptOnceUntilItIsAcknowledged(t *testing.T) {
 	c.Key = "c"
 	c.PID = 99
 
-	n.Add(systemd.Login{PID: 98, Monotonic: time.Minute, Key: "before the first start"}, true)
-	for _, e := range []systemd.Login{a, b, a, b} {
+	n.Add(system.Login{PID: 98, Monotonic: time.Minute, Key: "before the first start"}, true)
+	for _, e := range []system.Login{a, b, a, b} {
 		n.Add(e, true)
 	}
 	n.stop()
 	n.start()
-	for _, e := range []systemd.Login{a, b, c, n.makeEntry("")} {
+	for _, e := range []system.Login{a, b, c, n.makeEntry("")} {
 		n.Add(e, true)
 	}
 	n.Add(n.makeEntry("another account"), false)
@@ -98,7 +98,7 @@ func TestEachLoginIsKeptOnceUntilItIsAcknowledged(t *testing.T) {
 	n.boot = "second"
 	n.now = time.Minute
 	n.start()
-	n.Add(systemd.Login{PID: 1, Monotonic: time.Second, Key: "d"}, true)
+	n.Add(system.Login{PID: 1, Monotonic: time.Second, Key: "d"}, true)
 	all := n.list()
 	for i, want := range []string{"bcd", "cd", "d", ""} {
 		n.ListAfter(all[i].Position)

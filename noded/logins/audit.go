@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 )
 
 // Owner is the person or node that an SSH key belongs to, or last belonged to. At most one of the two is
@@ -47,7 +47,7 @@ type loginQuotas map[string]*loginQuota
 
 // admitLine reports whether the rate limit allows an audit log line for the login e. If so, omitted is
 // the number of lines that this limit has suppressed since it last allowed one.
-func (q loginQuotas) admitLine(e systemd.Login, owner Owner, now time.Time) (omitted int64, ok bool) {
+func (q loginQuotas) admitLine(e system.Login, owner Owner, now time.Time) (omitted int64, ok bool) {
 	// A key gets a new quota when the map drops it, so that its earlier logins cannot hide a later one.
 	quota := q.findQuota(fmt.Sprint(e.Method, " ", e.Key, " ", owner.IsFormer), owner, now)
 	if !quota.limiter.AllowN(now, 1) {
@@ -87,7 +87,7 @@ func (q loginQuotas) dropIdle(now time.Time) {
 
 // auditLogin writes the login e to the audit log, subject to the rate limit. It is called only from
 // followJournal's goroutine.
-func (s *Sessions) auditLogin(e systemd.Login) {
+func (s *Sessions) auditLogin(e system.Login) {
 	owner := s.findOwner(e.Key)
 	omitted, ok := s.quotas.admitLine(e, owner, time.Now())
 	if !ok {

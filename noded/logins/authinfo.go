@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/bounded"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Identifying a login by its auth file
@@ -60,7 +60,7 @@ func keyText(k cluster.SSHKey) string { return base64.StdEncoding.EncodeToString
 
 // readAuthInfo sets the auth field of each login from the files that its programs refer to in
 // SSH_USER_AUTH. If two logins refer to the same file, it is trusted for neither.
-func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid int) {
+func (s *Sessions) readAuthInfo(logins []*login, list []system.Process, uid int) {
 	named := map[string]int{}
 	for _, l := range logins {
 		// If l.auth.own is already set, recallLogins has copied the auth info from the previous
@@ -82,11 +82,11 @@ func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid i
 
 // authInfoOf reads the auth files that the programs of the login l refer to in SSH_USER_AUTH. list is
 // the process list in which those programs are found.
-func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out authInfo) {
+func (s *Sessions) authInfoOf(l *login, list []system.Process, uid int) (out authInfo) {
 	oldest := time.Duration(0)
 	unanimous := true
 	for _, p := range list {
-		if !l.isServedBy(p.Parent) || processes.IsSSHD(p.Title) {
+		if !l.isServedBy(p.Parent) || system.IsSSHD(p.Title) {
 			continue
 		}
 
@@ -129,7 +129,7 @@ func wasMadeAtLogin(changed time.Time, began, oldest time.Duration) bool {
 // After the clock has been stepped, the timestamps of older auth files therefore do not match their
 // logins, and those files are not trusted.
 func convertToWallTime(sinceBoot time.Duration) time.Time {
-	return findBootTime(time.Now, processes.SinceBoot).Add(sinceBoot)
+	return findBootTime(time.Now, system.SinceBoot).Add(sinceBoot)
 }
 
 // findBootTime returns the wall clock time at which the machine booted, computed as now minus

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // copyAsSSH copies a program to a file with the name ssh.
@@ -30,7 +30,7 @@ func copyAsSSH(t *testing.T, program string) string {
 // isConnecting reports whether a process counts. Other tests run ssh on this machine as well.
 func isConnecting(t *testing.T, cmd *exec.Cmd, port uint16) bool {
 	t.Helper()
-	found, err := (&Sessions{proc: processes.Proc}).Connecting(os.Getuid(), []uint16{port})
+	found, err := (&Sessions{proc: system.Proc}).Connecting(os.Getuid(), []uint16{port})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,16 +11,15 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // login is an SSH connection to the managed account, authenticated or not.
 type login struct {
-	conn   processes.Connection // the client's connection; zero if it is not TCP
-	serves []processes.Process  // the sshd processes that serve the connection
+	conn   system.Connection // the client's connection; zero if it is not TCP
+	serves []system.Process  // the sshd processes that serve the connection
 	auth   authInfo
-	logged *systemd.Login // sshd's journal entry for this login, or nil
+	logged *system.Login // sshd's journal entry for this login, or nil
 	id     identity
 	known  knownLogin // what is recorded about the login; zero unless it is identified
 
@@ -37,8 +36,8 @@ func (l *login) findStartTime() time.Duration { return l.findOldestProcess().Beg
 
 // findOldestProcess returns the oldest process that serves a login. That process lasts as long as the
 // connection.
-func (l *login) findOldestProcess() processes.Process {
-	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
+func (l *login) findOldestProcess() system.Process {
+	return slices.MinFunc(l.serves, func(a, b system.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
 }
 
 // name returns an identifier of the connection that is unique during this boot.
@@ -47,12 +46,12 @@ func (l *login) name() string {
 }
 
 func (l *login) isServedBy(pid int) bool {
-	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
+	return slices.ContainsFunc(l.serves, func(p system.Process) bool { return p.PID == pid })
 }
 
 // findLogins groups the given sshd processes into logins, one for each client connection. It covers
 // every sshd on this machine, whichever port that sshd listens on or has listened on.
-func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err error) {
+func (s *Sessions) findLogins(serve []system.Process) (found []*login, err error) {
 	if len(serve) == 0 {
 		return nil, nil
 	}
@@ -66,7 +65,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 		return nil, err
 	}
 
-	found, serve = s.findLoginsWithoutTCP(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], open)) > 0 })
+	found, serve = s.findLoginsWithoutTCP(serve, func(p system.Process) bool { return len(selectIncoming(links[p.PID], open)) > 0 })
 	at := map[string]*login{}
 	for _, p := range serve {
 		served := selectIncoming(links[p.PID], open)
@@ -94,13 +93,13 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 // findLoginsWithoutTCP searches the given sshd processes for logins that did not come over TCP. It
 // returns these logins and the remaining processes. It finds no logins if several nodes share the
 // machine, because only the local IP address shows which node a login belongs to.
-func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(processes.Process) bool) (found []*login, rest []processes.Process) {
+func (s *Sessions) findLoginsWithoutTCP(serve []system.Process, hasTCP func(system.Process) bool) (found []*login, rest []system.Process) {
 	rest = slices.Clone(serve)
 	for _, p := range serve {
 		if len(s.cfg.Local) == 0 && !hasTCP(p) && s.proc.ServesWithoutTCP(p) && s.proc.SharesRoot(p) {
-			l := &login{serves: append([]processes.Process{p}, processes.Descendants(p.PID, serve)...)}
+			l := &login{serves: append([]system.Process{p}, system.Descendants(p.PID, serve)...)}
 			found = append(found, l)
-			rest = slices.DeleteFunc(rest, func(p processes.Process) bool { return l.isServedBy(p.PID) })
+			rest = slices.DeleteFunc(rest, func(p system.Process) bool { return l.isServedBy(p.PID) })
 		}
 	}
 	return found, rest
@@ -108,7 +107,7 @@ func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(p
 
 // isForThisNode reports whether c is addressed to this node rather than to another node on the same
 // machine.
-func (s *Sessions) isForThisNode(c processes.Connection) bool {
+func (s *Sessions) isForThisNode(c system.Connection) bool {
 	return len(s.cfg.Local) == 0 || slices.Contains(s.cfg.Local, c.Local.Addr())
 }
 
@@ -119,8 +118,8 @@ func (s *Sessions) isForThisNode(c processes.Connection) bool {
 // The client's connection is recognized by a local port on which another process listens. If there is
 // no such port, as after a change of sshd's port, selectIncoming returns all connections except those
 // to ports on which the process itself listens.
-func selectIncoming(links []string, open map[string]processes.Connection) []processes.Connection {
-	var all []processes.Connection
+func selectIncoming(links []string, open map[string]system.Connection) []system.Connection {
+	var all []system.Connection
 	for _, link := range links {
 		if c, ok := open[link]; ok && !c.Listens {
 			all = append(all, c)
@@ -139,13 +138,13 @@ func selectIncoming(links []string, open map[string]processes.Connection) []proc
 		}
 	}
 
-	if others := selectConnections(all, func(c processes.Connection) bool { return ports[false][c.Local.Port()] }); len(others) > 0 {
+	if others := selectConnections(all, func(c system.Connection) bool { return ports[false][c.Local.Port()] }); len(others) > 0 {
 		return others
 	}
-	return selectConnections(all, func(c processes.Connection) bool { return !ports[true][c.Local.Port()] })
+	return selectConnections(all, func(c system.Connection) bool { return !ports[true][c.Local.Port()] })
 }
 
-func selectConnections(list []processes.Connection, wanted func(processes.Connection) bool) (chosen []processes.Connection) {
+func selectConnections(list []system.Connection, wanted func(system.Connection) bool) (chosen []system.Connection) {
 	for _, c := range list {
 		if wanted(c) {
 			chosen = append(chosen, c)
@@ -157,15 +156,15 @@ func selectConnections(list []processes.Connection, wanted func(processes.Connec
 // listSockets returns the TCP sockets of the processes in serve, and the listeners in their network
 // namespaces, keyed by their link names in /proc ("socket:[inode]"). links holds those names for each
 // PID. If lookUpLogged succeeds, only the clients' connections are returned.
-func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string) (map[string]processes.Connection, error) {
+func (s *Sessions) listSockets(serve []system.Process, links map[int][]string) (map[string]system.Connection, error) {
 	if found := s.lookUpLogged(serve, links); found != nil {
 		return found, nil
 	}
 
-	list, err := s.proc.Connections(processes.ConnectionFilter{All: true})
+	list, err := s.proc.Connections(system.ConnectionFilter{All: true})
 	// Include other network namespaces only if no other node shares this machine.
 	if err == nil && len(s.cfg.Local) == 0 {
-		var more []processes.Connection
+		var more []system.Connection
 		more, err = s.listSocketsOfOtherNamespaces(serve)
 		list = append(list, more...)
 	}
@@ -173,7 +172,7 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 		return nil, err
 	}
 
-	found := map[string]processes.Connection{}
+	found := map[string]system.Connection{}
 	isHeld := map[string]bool{}
 	for _, link := range slices.Concat(slices.Collect(maps.Values(links))...) {
 		isHeld[link] = true
@@ -190,21 +189,21 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 // for the client connections that the journal has logged for the given processes. This works only if
 // there are just a few processes, and each holds exactly one of the logged connections. Otherwise
 // lookUpLogged returns nil.
-func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]string) map[string]processes.Connection {
+func (s *Sessions) lookUpLogged(serve []system.Process, links map[int][]string) map[string]system.Connection {
 	const few = 8
 	if len(serve) > few {
 		return nil
 	}
 
-	found := map[string]processes.Connection{}
+	found := map[string]system.Connection{}
 	for _, p := range serve {
-		e := s.logged.findEntry(&login{serves: []processes.Process{p}})
-		if e == nil || !e.From.IsValid() || slices.ContainsFunc(serve, func(parent processes.Process) bool { return parent.PID == p.Parent }) {
+		e := s.logged.findEntry(&login{serves: []system.Process{p}})
+		if e == nil || !e.From.IsValid() || slices.ContainsFunc(serve, func(parent system.Process) bool { return parent.PID == p.Parent }) {
 			continue
 		}
 
 		// An error can be ignored: the caller then falls back to listing all sockets.
-		list, _ := s.proc.Connections(processes.ConnectionFilter{Remote: e.From.Port()})
+		list, _ := s.proc.Connections(system.ConnectionFilter{Remote: e.From.Port()})
 		for _, c := range list {
 			if c.Remote == e.From {
 				found[c.Link()] = c
@@ -212,7 +211,7 @@ func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]strin
 		}
 	}
 
-	if slices.ContainsFunc(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], found)) != 1 }) {
+	if slices.ContainsFunc(serve, func(p system.Process) bool { return len(selectIncoming(links[p.PID], found)) != 1 }) {
 		return nil
 	}
 	return found
@@ -221,7 +220,7 @@ func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]strin
 // listSocketsOfOtherNamespaces lists the TCP sockets in the network namespaces of the processes in
 // serve, except noded's own namespace. For example, an sshd for a management network may run in a
 // separate namespace.
-func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list []processes.Connection, err error) {
+func (s *Sessions) listSocketsOfOtherNamespaces(serve []system.Process) (list []system.Connection, err error) {
 	here, err := os.Readlink(filepath.Join(string(s.proc), "thread-self", "ns", "net"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // this kernel has no network namespaces
@@ -236,7 +235,7 @@ func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list
 		if err != nil || seen[space] {
 			continue // the process has exited, or its namespace is already covered
 		}
-		if there, err := s.proc.ConnectionsOf(p.PID, processes.ConnectionFilter{All: true}); err == nil {
+		if there, err := s.proc.ConnectionsOf(p.PID, system.ConnectionFilter{All: true}); err == nil {
 			seen[space] = true
 			list = append(list, there...)
 		}

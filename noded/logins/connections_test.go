@@ -7,32 +7,32 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 // TestIncoming finds the connection by which a login came among all sockets of a
 // process, whatever port sshd listens on or used to.
 func TestIncoming(t *testing.T) {
 	at := func(s string) netip.AddrPort { return netip.MustParseAddrPort(s) }
-	listener := func(port string, inode string) processes.Connection {
-		return processes.Connection{Local: at("0.0.0.0:" + port), Inode: inode, Listens: true}
+	listener := func(port string, inode string) system.Connection {
+		return system.Connection{Local: at("0.0.0.0:" + port), Inode: inode, Listens: true}
 	}
-	login := processes.Connection{Local: at("10.0.0.3:22"), Remote: at("10.0.0.9:50000"), Inode: "1"}
-	out := processes.Connection{Local: at("10.0.0.3:40000"), Remote: at("10.0.0.2:1811"), Inode: "2"}
-	back := processes.Connection{Local: at("10.0.0.3:8080"), Remote: at("10.0.0.2:50001"), Inode: "3"}
+	login := system.Connection{Local: at("10.0.0.3:22"), Remote: at("10.0.0.9:50000"), Inode: "1"}
+	out := system.Connection{Local: at("10.0.0.3:40000"), Remote: at("10.0.0.2:1811"), Inode: "2"}
+	back := system.Connection{Local: at("10.0.0.3:8080"), Remote: at("10.0.0.2:50001"), Inode: "3"}
 	for name, c := range map[string]struct {
-		holds, others []processes.Connection
-		want          []processes.Connection
+		holds, others []system.Connection
+		want          []system.Connection
 	}{
-		"nothing else":                 {holds: []processes.Connection{login}, want: []processes.Connection{login}},
-		"it forwards to another node":  {holds: []processes.Connection{out, login}, others: []processes.Connection{listener("22", "7")}, want: []processes.Connection{login}},
-		"it forwards from another one": {holds: []processes.Connection{login, back, listener("8080", "8")}, others: []processes.Connection{listener("22", "7")}, want: []processes.Connection{login}},
-		"sshd listens elsewhere now":   {holds: []processes.Connection{login, back, listener("8080", "8")}, others: []processes.Connection{listener("2222", "7")}, want: []processes.Connection{login}},
-		"it cannot be told":            {holds: []processes.Connection{login, out}, want: []processes.Connection{login, out}},
-		"no connection":                {holds: []processes.Connection{listener("8080", "8")}},
+		"nothing else":                 {holds: []system.Connection{login}, want: []system.Connection{login}},
+		"it forwards to another node":  {holds: []system.Connection{out, login}, others: []system.Connection{listener("22", "7")}, want: []system.Connection{login}},
+		"it forwards from another one": {holds: []system.Connection{login, back, listener("8080", "8")}, others: []system.Connection{listener("22", "7")}, want: []system.Connection{login}},
+		"sshd listens elsewhere now":   {holds: []system.Connection{login, back, listener("8080", "8")}, others: []system.Connection{listener("2222", "7")}, want: []system.Connection{login}},
+		"it cannot be told":            {holds: []system.Connection{login, out}, want: []system.Connection{login, out}},
+		"no connection":                {holds: []system.Connection{listener("8080", "8")}},
 	} {
-		links, open := []string{"socket:[99]"}, map[string]processes.Connection{}
+		links, open := []string{"socket:[99]"}, map[string]system.Connection{}
 		for _, h := range c.holds {
 			links = append(links, h.Link())
 		}

@@ -12,9 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // cause is the reason for ending a login.
@@ -54,7 +52,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 	verdicts := map[*login]verdict{}
 	for _, l := range v.logins {
 		why := revoked.judgeLogin(l, s.listRevokedKeys(revoked, l, now), now)
-		wait := v.sshd.Tells && revoked.shouldAwaitKey(l, why.cause, processes.SinceBoot())
+		wait := v.sshd.Tells && revoked.shouldAwaitKey(l, why.cause, system.SinceBoot())
 		if why.cause != "" || wait {
 			found++
 		}
@@ -84,7 +82,7 @@ func (s *Sessions) isKeyUncertain(l *login) bool {
 // suspendLogins sends SIGSTOP to the sshd processes of the logins that are about to be ended, and
 // returns a fresh process list. Without this, a process that sshd has forked since the snapshot v would
 // survive and keep the connection open, and no journal entry would identify that process.
-func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processes.Process {
+func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []system.Process {
 	if len(ending) == 0 {
 		return v.list
 	}
@@ -95,7 +93,7 @@ func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processe
 		}
 	}
 
-	list, err := s.listProcesses(proctable.ForSweep)
+	list, err := s.listProcesses(system.ForSweep)
 	if err != nil {
 		return v.list // use the old list; the next sweep reports the error
 	}
@@ -276,7 +274,7 @@ func removeFiles(v survey, ending map[*login]verdict) {
 
 // endLogin kills the sshd processes that serve l, and sends SIGHUP to the programs that they started,
 // as if a terminal had been closed. Ganeti's daemons and instances get no signal.
-func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
+func (s *Sessions) endLogin(l *login, list []system.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
 		zap.Int("pid", l.findOldestProcess().PID), zap.String("title", l.findOldestProcess().Title),
 		zap.String("from", formatRemote(l.conn.Remote)),
@@ -289,12 +287,12 @@ func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 	}
 	s.countEnded(revoked, l.conn)
 
-	s.hangups.add(systemd.FindSessionID(s.proc, l.findOldestProcess().PID), l.conn.Remote)
+	s.hangups.add(system.FindSessionID(s.proc, l.findOldestProcess().PID), l.conn.Remote)
 	for _, p := range l.serves {
 		s.ended[p.Name()] = true
-		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
+		for _, child := range s.proc.OmitGaneti(s.root, system.Descendants(p.PID, list)) {
 			sig := syscall.SIGHUP
-			if processes.IsSSHD(child.Title) {
+			if system.IsSSHD(child.Title) {
 				sig = syscall.SIGKILL
 				s.ended[child.Name()] = true
 			}
@@ -308,5 +306,5 @@ func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 // each process and not by l.name(), because they exit in any order, and the name changes when the
 // oldest exits.
 func (s *Sessions) isDying(l *login) bool {
-	return !slices.ContainsFunc(l.serves, func(p processes.Process) bool { return !s.ended[p.Name()] })
+	return !slices.ContainsFunc(l.serves, func(p system.Process) bool { return !s.ended[p.Name()] })
 }

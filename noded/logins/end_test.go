@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // TestG4ProcessStartedAfterSurveyEnds: sshd starts the process for a login's channels just before the
@@ -30,7 +30,7 @@ func TestG4ProcessStartedAfterSurveyEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := &login{serves: []processes.Process{processes.Proc.Describe(processes.ProcessID{PID: monitor.Process.Pid})}}
+	l := &login{serves: []system.Process{system.Proc.Describe(system.ProcessID{PID: monitor.Process.Pid})}}
 	l.conn.Remote = netip.MustParseAddrPort("192.0.2.2:4000")
 	newSweeper(t, nil).endRevoked(t.Context(), revocation{From: prefixes("192.0.2.2")}, survey{logins: []*login{l}, list: l.serves})
 	if _, err := io.ReadAll(out); err != nil {

@@ -9,12 +9,11 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // startChild starts a process that is listed with a parent. finish ends it, and reports whether it got a signal.
-func startChild(t *testing.T, parent int) (p processes.Process, finish func() bool) {
+func startChild(t *testing.T, parent int) (p system.Process, finish func() bool) {
 	cmd := exec.CommandContext(t.Context(), "cat")
 	input, err := cmd.StdinPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
@@ -30,7 +29,7 @@ func TestEndSparesGaneti(t *testing.T) {
 	signal.Notify(hangups, syscall.SIGHUP) // children must not inherit an ignored SIGHUP
 	defer signal.Stop(hangups)
 	s := newSweeper(t, nil)
-	s.proc, s.root = processes.ProcDir(t.TempDir()), t.TempDir()
+	s.proc, s.root = system.ProcDir(t.TempDir()), t.TempDir()
 	sshd, finishSSHD := startChild(t, 0)
 	shell, finishShell := startChild(t, sshd.PID)
 	daemon, finishDaemon := startChild(t, shell.PID)
@@ -40,7 +39,7 @@ func TestEndSparesGaneti(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(s.root, "usr/sbin/ganeti-noded"), nil)
-	s.endLogin(&login{serves: []processes.Process{sshd}}, []processes.Process{sshd, shell, daemon, job}, verdict{cause: byAddress})
+	s.endLogin(&login{serves: []system.Process{sshd}}, []system.Process{sshd, shell, daemon, job}, verdict{cause: byAddress})
 	got := [...]bool{finishSSHD(), finishShell(), finishDaemon(), finishJob()}
 	if want := [...]bool{true, true, false, false}; got != want {
 		t.Errorf("signaled: %v, want %v", got, want)
@@ -48,7 +47,7 @@ func TestEndSparesGaneti(t *testing.T) {
 }
 
 func TestLeftoverTellsOfGaneti(t *testing.T) {
-	if !describeLeftover(systemd.Session{HasGaneti: true}).HasGaneti {
+	if !describeLeftover(system.Session{HasGaneti: true}).HasGaneti {
 		t.Error("the report lets the master advise stopping a scope with Ganeti")
 	}
 }

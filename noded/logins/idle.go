@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Identifying connections without a session
@@ -113,5 +113,5 @@ func (l *login) findEarliestFileTime() time.Duration {
 // isAuthenticated reports whether sshd has certainly authenticated the login, which is shown by a
 // process that serves SSH channels.
 func (l *login) isAuthenticated() bool {
-	return slices.ContainsFunc(l.serves, processes.Process.ServesChannels)
+	return slices.ContainsFunc(l.serves, system.Process.ServesChannels)
 }

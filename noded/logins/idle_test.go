@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -176,7 +176,7 @@ func TestG4IdlePeople(t *testing.T) {
 	expectOpen(t, early, busy, late)
 	o.restart()
 	for c, name := range map[*sshdtest.Client]string{early: "carol", busy: "bob", late: "carol"} {
-		if got := o.find(c); got.Key != o.fingerprint(name) || time.Since(got.Since).Abs() > time.Minute || processes.Proc.Title(got.PID) == "" {
+		if got := o.find(c); got.Key != o.fingerprint(name) || time.Since(got.Since).Abs() > time.Minute || system.Proc.Title(got.PID) == "" {
 			t.Errorf("%s is reported as %+v", name, got)
 		}
 	}
@@ -308,7 +308,7 @@ func TestReportWithoutKeys(t *testing.T) {
 func TestKilledLoginIsEndedOnce(t *testing.T) {
 	const noPID = 1 << 30
 	s := newOffice(t, "").s
-	both := []processes.Process{{ProcessID: processes.ProcessID{PID: noPID}, Began: 1}, {ProcessID: processes.ProcessID{PID: noPID + 1}, Began: 2}}
+	both := []system.Process{{ProcessID: system.ProcessID{PID: noPID}, Began: 1}, {ProcessID: system.ProcessID{PID: noPID + 1}, Began: 2}}
 	s.endLogin(&login{serves: both}, nil, verdict{cause: byKey})
 	rest := &login{serves: both[1:]}
 	if s.forgetClosed([]*login{rest}); !s.isDying(rest) || len(s.ended) != 1 {

@@ -11,16 +11,14 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Journal provides the entries that sshd writes to the systemd journal for successful logins.
-// *systemd.Systemd implements it.
+// *system.Systemd implements it.
 type Journal interface {
-	FollowLogins(ctx context.Context, since time.Time, found func(systemd.Login)) error
-	FindLogins(ctx context.Context, pids []int) ([]systemd.Login, error)
+	FollowLogins(ctx context.Context, since time.Time, found func(system.Login)) error
+	FindLogins(ctx context.Context, pids []int) ([]system.Login, error)
 	FindLastLogin(ctx context.Context, since time.Time) (time.Duration, error)
 
 	// SyncJournal waits until everything that was logged before the call has been processed.
@@ -55,10 +53,10 @@ const (
 
 // loginTable caches the journal's login entries for the sshd processes that are still running.
 type loginTable struct {
-	proc processes.ProcDir
+	proc system.ProcDir
 
 	mu        sync.Mutex
-	entries   map[int][]systemd.Login // keyed by the PID that logged them
+	entries   map[int][]system.Login // keyed by the PID that logged them
 	pruneAt   int
 	readUntil time.Duration   // how far the journal has been read, on CLOCK_MONOTONIC
 	lookedUp  map[string]bool // names of the logins that the latest journal lookup covered
@@ -77,12 +75,12 @@ func (t *loginTable) noteProgress(until time.Duration) {
 func (t *loginTable) hasPassed(l *login) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.lookedUp[l.name()] || l.findEarliestFileTime()+usualLogin <= t.readUntil+systemd.MeasureSuspension()
+	return t.lookedUp[l.name()] || l.findEarliestFileTime()+usualLogin <= t.readUntil+system.MeasureSuspension()
 }
 
 // addEntry stores the journal entry e if the process that wrote the entry still exists. If the process
 // with e.PID is newer than the entry, the PID has been reused, and the entry is ignored.
-func (t *loginTable) addEntry(e systemd.Login) {
+func (t *loginTable) addEntry(e system.Login) {
 	_, began := t.proc.Stat(e.PID)
 	if began == 0 || isBefore(e, began) {
 		return
@@ -91,7 +89,7 @@ func (t *loginTable) addEntry(e systemd.Login) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	list := slices.DeleteFunc(t.entries[e.PID], func(o systemd.Login) bool { return isBefore(o, began) })
+	list := slices.DeleteFunc(t.entries[e.PID], func(o system.Login) bool { return isBefore(o, began) })
 	if len(list) < maxEntriesPerPID && !slices.Contains(list, e) {
 		list = append(list, e)
 	}
@@ -103,14 +101,14 @@ func (t *loginTable) addEntry(e systemd.Login) {
 }
 
 func (t *loginTable) pruneEnded() {
-	maps.DeleteFunc(t.entries, func(pid int, _ []systemd.Login) bool { _, began := t.proc.Stat(pid); return began == 0 })
+	maps.DeleteFunc(t.entries, func(pid int, _ []system.Login) bool { _, began := t.proc.Stat(pid); return began == 0 })
 	t.pruneAt = max(pruneFrom, 2*len(t.entries))
 }
 
 // findEntry returns the earliest journal entry that a process of l wrote about the login's connection,
 // or nil. Later entries may be forged: once logged in as root, a client can write entries in the name
 // of that process.
-func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
+func (t *loginTable) findEntry(l *login) (first *system.Login) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range l.serves {
@@ -127,8 +125,8 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 // isBefore reports whether the journal entry e predates the given start time of a process. Start times
 // include the time for which the machine was suspended, but journal timestamps do not. So isBefore adds
 // that time to the entry's timestamp.
-func isBefore(e systemd.Login, began time.Duration) bool {
-	return e.Monotonic+systemd.MeasureSuspension()+entrySlack < began
+func isBefore(e system.Login, began time.Duration) bool {
+	return e.Monotonic+system.MeasureSuspension()+entrySlack < began
 }
 
 // followJournal processes sshd's login entries from the journal until ctx is done. It restarts
@@ -172,18 +170,18 @@ func (s *Sessions) followLogins(ctx context.Context) error {
 			return err == nil, nil
 		})
 	})
-	return s.cfg.Journal.FollowLogins(ctx, since, func(e systemd.Login) { s.noteLogin(ctx, e) })
+	return s.cfg.Journal.FollowLogins(ctx, since, func(e system.Login) { s.noteLogin(ctx, e) })
 }
 
 // findReplayStart returns the time from which the audit log needs the journal: shortly before the last
 // login that was audited, but no further back than about maxReplay.
 func (s *Sessions) findReplayStart() time.Time {
-	return time.Now().Add(s.findAuditStart() - systemd.ReadMonotonic() - time.Second)
+	return time.Now().Add(s.findAuditStart() - system.ReadMonotonic() - time.Second)
 }
 
 // findAuditStart returns the time, on CLOCK_MONOTONIC, after which logins are written to the audit log.
 func (s *Sessions) findAuditStart() time.Duration {
-	return max(s.record.lastAudited(), systemd.ReadMonotonic()-maxReplay)
+	return max(s.record.lastAudited(), system.ReadMonotonic()-maxReplay)
 }
 
 // loadBacklog loads the journal entries of the SSH connections that are already open. It looks them up
@@ -193,8 +191,8 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	defer s.Wake()
 	defer s.backlogRead()
 
-	asked := systemd.ReadMonotonic()
-	list, err := s.listProcesses(proctable.ForSweep)
+	asked := system.ReadMonotonic()
+	list, err := s.listProcesses(system.ForSweep)
 	var pids []int
 	for _, p := range list {
 		if p.ServesConnection() {
@@ -236,7 +234,7 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 // started.
 func (s *Sessions) CountLogins() uint64 { return s.loginCount.Load() }
 
-func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
+func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
 	s.loginCount.Add(1)
 	s.logged.addEntry(e)
 	s.logged.noteProgress(e.Monotonic)

@@ -10,20 +10,19 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 // fakeJournal has some entries at the start, and gets more from a channel.
 type fakeJournal struct {
-	old     []systemd.Login
-	news    chan systemd.Login
+	old     []system.Login
+	news    chan system.Login
 	resumed chan struct{} // no sync completes until it is closed
 }
 
-func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]systemd.Login, error) {
-	return slices.DeleteFunc(slices.Clone(j.old), func(l systemd.Login) bool { return !slices.Contains(pids, l.PID) }), nil
+func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]system.Login, error) {
+	return slices.DeleteFunc(slices.Clone(j.old), func(l system.Login) bool { return !slices.Contains(pids, l.PID) }), nil
 }
 
 func (j *fakeJournal) FindLastLogin(context.Context, time.Time) (time.Duration, error) { return 0, nil }
@@ -37,7 +36,7 @@ func (j *fakeJournal) SyncJournal(ctx context.Context) error {
 	}
 }
 
-func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(systemd.Login)) error {
+func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(system.Login)) error {
 	for {
 		select {
 		case l := <-j.news:
@@ -49,18 +48,18 @@ func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(
 }
 
 // newEntry returns an entry that gives a connection the key of a person.
-func (o *office) newEntry(c *sshdtest.Client, name string) systemd.Login {
-	return systemd.Login{
-		PID: o.find(c).PID, Monotonic: systemd.ReadMonotonic(), Account: o.Account,
+func (o *office) newEntry(c *sshdtest.Client, name string) system.Login {
+	return system.Login{
+		PID: o.find(c).PID, Monotonic: system.ReadMonotonic(), Account: o.Account,
 		From: netip.MustParseAddrPort(c.LocalAddr().String()), Method: "publickey", Key: o.fingerprint(name),
 	}
 }
 
 // startWithJournal restarts noded with a journal, and returns when it follows the journal.
-func (o *office) startWithJournal(old ...systemd.Login) *fakeJournal {
-	j := &fakeJournal{old, make(chan systemd.Login), make(chan struct{})}
+func (o *office) startWithJournal(old ...system.Login) *fakeJournal {
+	j := &fakeJournal{old, make(chan system.Login), make(chan struct{})}
 	o.runWithJournal(j)
-	j.news <- systemd.Login{}
+	j.news <- system.Login{}
 	return j
 }
 
@@ -91,7 +90,7 @@ func TestG4JournalDecides(t *testing.T) {
 	j := o.startWithJournal(o.newEntry(alice, "alice"), o.newEntry(carol, "carol"))
 	j.news <- o.newEntry(alice, "bob")
 	j.news <- o.newEntry(carol, "alice")
-	j.news <- systemd.Login{}
+	j.news <- system.Login{}
 	o.revokeAlice()
 	expectEnded(t, alice)
 	expectOpen(t, carol)
@@ -143,9 +142,9 @@ func TestG4LateJournalEndsNothingOnDoubt(t *testing.T) {
 func TestG4CertificateFromRevokedAddress(t *testing.T) {
 	now, r := Access{Ours: nodes(map[int][]int{1: {1}})}, revocation{From: prefixes("192.0.2.2")}
 	for key, want := range map[string]cause{"colleague": "", "revoked": byKey, listFingerprints(now.Ours[0].Keys)[0]: byAddress} {
-		l := &login{logged: &systemd.Login{Key: key, Certified: true}}
+		l := &login{logged: &system.Login{Key: key, Certified: true}}
 		l.conn.Remote, l.id = netip.MustParseAddrPort("192.0.2.2:4000"), l.deriveIdentity()
-		l.serves = []processes.Process{{}}
+		l.serves = []system.Process{{}}
 		newSweeper(t, nil).recordLogin(l)
 		if got := r.judgeLogin(l, revokedKeys{all: owners{"revoked": ""}}, now); got.cause != want {
 			t.Errorf("%s: %+v", key, got)
@@ -204,7 +203,7 @@ func TestLoginQuotas(t *testing.T) {
 	q, now := loginQuotas{}, time.Now()
 	count := func(owner Owner, keys int) (lines int) {
 		for i := range 10000 {
-			if _, ok := q.admitLine(systemd.Login{Key: fmt.Sprint(owner, i%keys)}, owner, now); ok {
+			if _, ok := q.admitLine(system.Login{Key: fmt.Sprint(owner, i%keys)}, owner, now); ok {
 				lines++
 			}
 		}
@@ -217,12 +216,12 @@ func TestLoginQuotas(t *testing.T) {
 	if alice, probes := count(Owner{Person: "alice"}, 1), count(node, 1); alice != personBurst || probes != 1 {
 		t.Errorf("%d lines for a person, %d for a node", alice, probes)
 	}
-	if omitted, ok := q.admitLine(systemd.Login{Key: fmt.Sprint(node, 0)}, node, now.Add(2*nodeInterval)); !ok || omitted != 9999 {
+	if omitted, ok := q.admitLine(system.Login{Key: fmt.Sprint(node, 0)}, node, now.Add(2*nodeInterval)); !ok || omitted != 9999 {
 		t.Errorf("later: %v, %d omitted", ok, omitted)
 	}
 
 	for _, owner := range []Owner{{Person: "alice"}, node} {
-		e := systemd.Login{Key: fmt.Sprint(owner, 0)}
+		e := system.Login{Key: fmt.Sprint(owner, 0)}
 		owner.IsFormer = true
 		for i := range 2 {
 			if _, ok := q.admitLine(e, owner, now); !ok {
@@ -235,8 +234,8 @@ func TestLoginQuotas(t *testing.T) {
 // TestKnownLoginsCauseNoFrequentSweeps: a colleague's session cannot turn into one of the removed person,
 // unless it may have used a second key that the journal does not name.
 func TestKnownLoginsCauseNoFrequentSweeps(t *testing.T) {
-	session := processes.Process{ProcessID: processes.ProcessID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
-	known := []*login{{serves: []processes.Process{session}}}
+	session := system.Process{ProcessID: system.ProcessID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
+	known := []*login{{serves: []system.Process{session}}}
 	for name, c := range map[string]struct {
 		survey
 		want time.Duration
@@ -247,7 +246,7 @@ func TestKnownLoginsCauseNoFrequentSweeps(t *testing.T) {
 	} {
 		s := newSweeper(t, nil)
 		s.pending = revocation{Keys: []string{"AAAA"}, people: true, refused: time.Minute}
-		c.list, c.taken = []processes.Process{session}, time.Hour
+		c.list, c.taken = []system.Process{session}, time.Hour
 		if s.selectServing(c.survey); s.choosePause() != c.want {
 			t.Errorf("%s: the next sweep is in %s, want %s", name, s.choosePause(), c.want)
 		}

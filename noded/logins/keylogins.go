@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/systemd"
 	"rolekey/noded/keylogins"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -30,14 +30,14 @@ func (s *Sessions) openKeyLogins() {
 		if origin.IsZero() {
 			return origin
 		}
-		return origin.Add(systemd.MeasureSuspension())
+		return origin.Add(system.MeasureSuspension())
 	}
 
 	s.keyLogins = keylogins.Open(keylogins.Config{
 		File:   s.cfg.KeyLogins,
 		Boot:   s.record.data.Boot,
 		Log:    s.cfg.Log,
-		Now:    systemd.ReadMonotonic,
+		Now:    system.ReadMonotonic,
 		Origin: findOrigin,
 	}, s.findAuditStart())
 }

@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // A session may last for months, longer than its journal entry and its auth file in /tmp are kept. So
@@ -44,7 +42,7 @@ type knownLogin struct {
 	From netip.AddrPort `json:"from,omitzero"`
 }
 
-func (k knownLogin) hasOpened(one systemd.Session) bool {
+func (k knownLogin) hasOpened(one system.Session) bool {
 	if one.Unscoped {
 		return one.From.IsValid() && k.From == one.From && k.Earliest <= one.Began
 	}
@@ -82,7 +80,7 @@ func (s *Sessions) recordLogins(ctx context.Context) error {
 // fully identified yet, so that the caller should try again. On an error it returns true, and leaves
 // the reporting to Report.
 func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
-	ctx = proctable.WithLook(ctx, proctable.ForLogin)
+	ctx = system.WithLook(ctx, system.ForLogin)
 	// Reread sshd's configuration first, to learn whether it requires several methods. The journal
 	// shows only the last method, and recording that as the only one could hide a key.
 	if s.cfg.RefreshSSHD != nil {
@@ -96,7 +94,7 @@ func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
 
 	s.listLeftovers(ctx, v, false)
 	return !slices.ContainsFunc(v.logins, func(l *login) bool {
-		return l.logged != nil && (!l.isAuthenticated() || l.id.certainty != exact) && systemd.ReadMonotonic()-l.logged.Monotonic < usualLogin
+		return l.logged != nil && (!l.isAuthenticated() || l.id.certainty != exact) && system.ReadMonotonic()-l.logged.Monotonic < usualLogin
 	})
 }
 
@@ -113,9 +111,9 @@ func (s *Sessions) recordLogin(l *login) {
 	}
 
 	if k.Session == "" && s.cfg.Logind != nil && l.isAuthenticated() {
-		k.Session = systemd.FindSessionID(s.proc, l.findOldestProcess().PID)
-		k.Latest = systemd.ReadMonotonic()
-		k.Earliest = k.Latest - (processes.SinceBoot() - l.findStartTime()) - startSlack
+		k.Session = system.FindSessionID(s.proc, l.findOldestProcess().PID)
+		k.Latest = system.ReadMonotonic()
+		k.Earliest = k.Latest - (system.SinceBoot() - l.findStartTime()) - startSlack
 		k.From = l.conn.Remote
 	}
 
@@ -145,7 +143,7 @@ func (r *record) setLogin(name string, k knownLogin) {
 // are all known. If the session's processes run outside a session's systemd scope (Unscoped), the
 // session is matched by client address and port. Several logins can then match, and the result has the
 // keys of all these logins.
-func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
+func (r *record) findOpener(one system.Session) (opener knownLogin, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -13,17 +13,15 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
-// Logind lists and stops the systemd-logind sessions in which SSH logins run. *systemd.Systemd implements
+// Logind lists and stops the systemd-logind sessions in which SSH logins run. *system.Systemd implements
 // it.
 type Logind interface {
-	ListSessions(uid int) ([]systemd.Session, error)
-	FindSessionLogin(ctx context.Context, s systemd.Session) (l systemd.Login, ok bool, err error)
+	ListSessions(uid int) ([]system.Session, error)
+	FindSessionLogin(ctx context.Context, s system.Session) (l system.Login, ok bool, err error)
 	StopSessions(ctx context.Context, ids []string) error
 	KillSessions(ctx context.Context, ids []string) error
 }
@@ -63,7 +61,7 @@ func (h *hangups) add(session string, from netip.AddrPort) {
 	h.from = append(h.from, from)
 }
 
-func (h *hangups) includes(one systemd.Session) bool {
+func (h *hangups) includes(one system.Session) bool {
 	return slices.Contains(h.sessions, one.ID) || (one.Unscoped && slices.Contains(h.from, one.From))
 }
 
@@ -87,13 +85,13 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 	}
 
 	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
-	if errors.Is(err, systemd.ErrHidden) {
+	if errors.Is(err, system.ErrHidden) {
 		out.unchecked = []fault.Unchecked{{Kind: fault.UncheckedProcesses, Reason: safetext.Line(err.Error())}}
 		err = nil
 	}
 	if err == nil {
 		s.forgetEndedSessions(v, sessions)
-		out.list, err = s.identifySessions(ctx, v, slices.DeleteFunc(sessions, func(one systemd.Session) bool { return !open && v.isOpen(one) }))
+		out.list, err = s.identifySessions(ctx, v, slices.DeleteFunc(sessions, func(one system.Session) bool { return !open && v.isOpen(one) }))
 	}
 	if err != nil {
 		out.problems = append(out.problems, "cannot list what SSH sessions left running: "+safetext.Line(err.Error()))
@@ -107,22 +105,22 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 }
 
 // isOpen reports whether a session may still have its connection.
-func (v survey) isOpen(one systemd.Session) bool {
+func (v survey) isOpen(one system.Session) bool {
 	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || (one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
-		return l.conn.Remote == one.From && l.findStartTime() <= one.Began+systemd.MeasureSuspension()
+		return l.conn.Remote == one.From && l.findStartTime() <= one.Began+system.MeasureSuspension()
 	}))
 }
 
 // mayServeOpenLogin reports whether p is an sshd process that serves one of v.logins, or serves a
 // connection newer than the snapshot v. Being an sshd process is not enough, because such a process
 // briefly outlives its connection.
-func (v survey) mayServeOpenLogin(p processes.Process) bool {
+func (v survey) mayServeOpenLogin(p system.Process) bool {
 	return p.ServesConnection() && (p.Began >= v.taken || slices.ContainsFunc(v.logins, func(l *login) bool { return l.isServedBy(p.PID) }))
 }
 
 // awaitNoSessions polls the sessions of uid until the given predicate matches none of them, or until
 // the given duration has elapsed. It returns the last list, including the sessions that do not match.
-func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Duration, selected func(systemd.Session) bool) ([]systemd.Session, error) {
+func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Duration, selected func(system.Session) bool) ([]system.Session, error) {
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
@@ -133,15 +131,15 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 	}
 }
 
-func (s *Sessions) listSessions(ctx context.Context, uid int) ([]systemd.Session, error) {
-	if host, ok := s.cfg.Logind.(*systemd.Systemd); ok {
-		return host.ListSessionsWith(proctable.FindLook(ctx), uid)
+func (s *Sessions) listSessions(ctx context.Context, uid int) ([]system.Session, error) {
+	if host, ok := s.cfg.Logind.(*system.Systemd); ok {
+		return host.ListSessionsWith(system.FindLook(ctx), uid)
 	}
 	return s.cfg.Logind.ListSessions(uid)
 }
 
 // forgetEndedSessions drops the logins from the record whose connection and session have ended.
-func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
+func (s *Sessions) forgetEndedSessions(v survey, sessions []system.Session) {
 	isOpen := map[string]bool{}
 	for _, l := range v.logins {
 		isOpen[l.name()] = true
@@ -154,7 +152,7 @@ func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
 // identifySessions converts sessions into report items, each with a key that opened the session, or
 // with no key if that is unknown. It takes the keys from the stored record of logins, or else from the
 // journal.
-func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []systemd.Session) (list []rpc.Leftover, err error) {
+func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []system.Session) (list []rpc.Leftover, err error) {
 	s.identifying.Lock()
 	defer s.identifying.Unlock()
 	defer s.record.save()
@@ -175,7 +173,7 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 
 		// Cache the fact that no login was found only if the session is older than loginWindow. The
 		// journal entry for a younger session may still arrive.
-		unlogged[id] = !known && (err == nil || s.unlogged[id]) && systemd.ReadMonotonic()-one.Began > loginWindow
+		unlogged[id] = !known && (err == nil || s.unlogged[id]) && system.ReadMonotonic()-one.Began > loginWindow
 		if !known && one.OfOtherUsers && one.From.IsValid() {
 			// The processes belong to other users, and nothing links them to a login to the managed
 			// account.
@@ -198,13 +196,13 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 
 // lookUpOpener searches the journal for the login that opened the given session, and adds that login to
 // s.record. ok is false if none is found.
-func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session) (k knownLogin, ok bool, err error) {
+func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one system.Session) (k knownLogin, ok bool, err error) {
 	e, ok, err := s.cfg.Logind.FindSessionLogin(ctx, one)
 	if !ok || err != nil {
 		return k, false, err
 	}
 
-	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + systemd.ScopeDelay}
+	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + system.ScopeDelay}
 	k.Partial = d.SeveralMethods || (e.Method == "publickey" && e.Key == "")
 	if e.Key != "" {
 		k.Keys = []string{e.Key}
@@ -217,8 +215,8 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 	return k, true, nil
 }
 
-func describeLeftover(one systemd.Session) rpc.Leftover {
-	since := time.Now().Add(one.Began - systemd.ReadMonotonic())
+func describeLeftover(one system.Session) rpc.Leftover {
+	since := time.Now().Add(one.Began - system.ReadMonotonic())
 	if one.Began == 0 && len(one.Processes) > 0 {
 		since = convertToWallTime(one.Processes[0].Began)
 	}
@@ -236,7 +234,7 @@ func describeLeftover(one systemd.Session) rpc.Leftover {
 // The caller must check that the keys are revoked. A dry run also lists the processes of open
 // connections, because the revocation that closes these connections may come after the dry run.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
-	ctx = proctable.WithLook(ctx, proctable.BeginFull())
+	ctx = system.WithLook(ctx, system.BeginFull())
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
 
 	v, err := s.surveyOpen(ctx)
@@ -295,8 +293,8 @@ func (s *Sessions) signalSessions(
 ) (left []string, err error) {
 	// Continue after an error, because send also fails if one of the sessions has already exited.
 	sendErr := send(ctx, ids)
-	sessions, err := s.awaitNoSessions(ctx, uid, wait, func(one systemd.Session) bool { return slices.Contains(ids, one.ID) })
-	if err != nil && !errors.Is(err, systemd.ErrHidden) {
+	sessions, err := s.awaitNoSessions(ctx, uid, wait, func(one system.Session) bool { return slices.Contains(ids, one.ID) })
+	if err != nil && !errors.Is(err, system.ErrHidden) {
 		return ids, err
 	}
 

@@ -9,8 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -22,34 +21,34 @@ type fakeLogind struct {
 	exit    time.Time // of "rsync"
 }
 
-func (f *fakeLogind) ListSessions(int) (list []systemd.Session, err error) {
+func (f *fakeLogind) ListSessions(int) (list []system.Session, err error) {
 	for _, id := range f.ids {
-		one := systemd.Session{ID: id, Processes: []processes.Process{{Title: "tmux"}}}
+		one := system.Session{ID: id, Processes: []system.Process{{Title: "tmux"}}}
 		if one.Unscoped = id == "unscoped"; id == "rsync" && time.Now().After(f.exit) {
 			continue
 		}
 		if id == "open" {
-			one.Processes = append(one.Processes, processes.Process{Title: "sshd: root@pts/0", Began: processes.SinceBoot()})
+			one.Processes = append(one.Processes, system.Process{Title: "sshd: root@pts/0", Began: system.SinceBoot()})
 		}
 		if id == "plain" { // its connection has just been closed
-			one.Processes = append(one.Processes, processes.Process{Title: "sshd: root@notty"})
+			one.Processes = append(one.Processes, system.Process{Title: "sshd: root@notty"})
 		}
 		list = append(list, one)
 	}
 	return list, f.err
 }
 
-func (f *fakeLogind) FindSessionLogin(_ context.Context, s systemd.Session) (systemd.Login, bool, error) {
+func (f *fakeLogind) FindSessionLogin(_ context.Context, s system.Session) (system.Login, bool, error) {
 	switch s.ID {
 	case "unknown":
-		return systemd.Login{}, false, nil
+		return system.Login{}, false, nil
 	case "failing":
-		return systemd.Login{}, false, context.DeadlineExceeded
+		return system.Login{}, false, context.DeadlineExceeded
 	case "colleague":
-		return systemd.Login{Key: "bob"}, true, nil
+		return system.Login{Key: "bob"}, true, nil
 	}
 	f.lookups++
-	return systemd.Login{Key: "alice"}, true, nil
+	return system.Login{Key: "alice"}, true, nil
 }
 
 func (f *fakeLogind) StopSessions(_ context.Context, ids []string) error {
@@ -65,7 +64,7 @@ func (f *fakeLogind) KillSessions(_ context.Context, ids []string) error {
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"colleague", "open", "plain", "stubborn", "stuck", "unknown"}}
-		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), logind
+		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), logind
 		expect := func(what string, list []rpc.Leftover, want ...string) {
 			if !slices.EqualFunc(list, want, func(l rpc.Leftover, id string) bool { return l.Session == id && len(l.Processes) == 1 }) {
 				t.Errorf("%s: %+v, want %v", what, list, want)
@@ -90,8 +89,8 @@ func TestLeftovers(t *testing.T) {
 // TestG4LeftoversInDoubt: nothing is killed for its environment, and no failure hides a session.
 func TestG4LeftoversInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: systemd.ErrHidden}
-		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), logind
+		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: system.ErrHidden}
+		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), logind
 		s.KillLeftovers(t.Context(), rpc.KillLeftoversRequest{Keys: []string{"alice"}})
 		if r := s.Report(t.Context()); len(r.Leftovers) != 1 || len(r.Unknown) != 1 || len(r.Problems) != 1 || len(r.Unchecked) != 1 {
 			t.Errorf("%+v", r)
@@ -103,7 +102,7 @@ func TestG4LeftoversInDoubt(t *testing.T) {
 func TestReportAwaitsEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := newSweeper(t, nil), time.Now()
-		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
+		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
 		s.hangups.add("rsync", netip.AddrPort{})
 		if left := s.Report(t.Context()).Leftovers; len(left) != 1 || time.Since(began) >= hangupWait {
 			t.Errorf("after %v: %+v", time.Since(began), left)
@@ -115,7 +114,7 @@ func TestReportAwaitsEndedSession(t *testing.T) {
 func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, known := newSweeper(t, nil), SSHD{}
-		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
+		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
 		s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }
 		s.cfg.RefreshSSHD = func(context.Context) { known.SeveralMethods = true }
 		s.recordOpenLogins(t.Context())
@@ -128,7 +127,7 @@ func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 
 func TestConnectionIsCountedOnce(t *testing.T) {
 	s := newSweeper(t, nil)
-	conn := processes.Connection{Remote: netip.MustParseAddrPort("192.0.2.1:4000")}
+	conn := system.Connection{Remote: netip.MustParseAddrPort("192.0.2.1:4000")}
 	s.countEnded("alice", conn)
 	if s.countEnded("alice", conn); s.endedByKey["alice"] != 1 {
 		t.Errorf("%v", s.endedByKey)
@@ -137,7 +136,7 @@ func TestConnectionIsCountedOnce(t *testing.T) {
 
 func TestNewUnknownConnectionIsLookedAtAgain(t *testing.T) {
 	s := newSweeper(t, nil)
-	s.cfg.Journal = &systemd.Systemd{}
+	s.cfg.Journal = &system.Systemd{}
 	known, unknown := rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7, Key: "bob"}}}, rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 8}}}
 	if got := []bool{s.noteUnknown(known), s.noteUnknown(unknown), s.noteUnknown(unknown)}; !slices.Equal(got, []bool{false, true, false}) {
 		t.Error(got)

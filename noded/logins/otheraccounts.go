@@ -9,8 +9,7 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -20,7 +19,7 @@ import (
 func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey) {
 	d, errSSHD := s.cfg.SSHD(ctx)
 	listed := time.Now()
-	all, errList := s.listProcesses(proctable.ForLogin)
+	all, errList := s.listProcesses(system.ForLogin)
 	if errSSHD != nil || errList != nil {
 		return []rpc.AccountKey{{}} // the error itself is reported by Report
 	}
@@ -28,7 +27,7 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 	// Record that sshd has required only one method up to this time. If a second factor is configured
 	// later, it does not apply to the connections that are already open.
 	if !d.SeveralMethods {
-		s.oneMethodUntil.Store(int64(processes.SinceBoot()))
+		s.oneMethodUntil.Store(int64(system.SinceBoot()))
 	}
 
 	limit, cancel := slack.WithTimeout(ctx, decisionWait)
@@ -59,16 +58,16 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 
 // findLoginsOfOthers returns the authenticated logins to accounts other than the managed one, keyed by
 // user ID. It avoids listing sockets, because that is expensive on a busy machine.
-func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][]*login {
+func (s *Sessions) findLoginsOfOthers(d SSHD, all []system.Process) map[int][]*login {
 	found := map[int][]*login{}
 	for _, p := range all {
 		if !p.ServesChannels() || d.isNamed(p.TitledAccount()) || d.servesAccount(p, s.proc) || isSubsystem(p, all) {
 			continue
 		}
 
-		l := &login{serves: []processes.Process{p}}
-		if monitor := s.proc.Describe(processes.ProcessID{PID: p.Parent}); monitor.ServesConnection() {
-			l.serves = []processes.Process{monitor, p}
+		l := &login{serves: []system.Process{p}}
+		if monitor := s.proc.Describe(system.ProcessID{PID: p.Parent}); monitor.ServesConnection() {
+			l.serves = []system.Process{monitor, p}
 		}
 
 		// Any user can imitate sshd's process title. So accept the login in only two cases. Either its
@@ -94,7 +93,7 @@ func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 	s.awaitBacklog(ctx)
 	for {
 		l.logged = s.logged.findEntry(l)
-		isNew := processes.SinceBoot()-l.findEarliestFileTime() < slack.Add(personGrace.age)
+		isNew := system.SinceBoot()-l.findEarliestFileTime() < slack.Add(personGrace.age)
 		mayCome := l.logged == nil && l.journaled && isNew && s.isOpenHere(l)
 		if !mayCome || task.Pause(ctx, pollInterval, nil) != nil {
 			return

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Overdue journal entries
@@ -32,7 +32,7 @@ type lookup struct {
 }
 
 func (l *login) isOverdue() bool {
-	return l.guessed && l.isAuthenticated() && processes.SinceBoot()-l.findEarliestFileTime() > entryDelay
+	return l.guessed && l.isAuthenticated() && system.SinceBoot()-l.findEarliestFileTime() > entryDelay
 }
 
 // requestLookup starts a journal lookup for the logins that lack an entry, if the entry of at least one

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/pending"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // add merges r into the pending revocation, so that the next sweeps also end the logins that r revokes.
@@ -41,7 +41,7 @@ func (s *Sessions) RefusedFor(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending.refused == 0 {
-		s.pending.refused = max(processes.SinceBoot()-d, 1)
+		s.pending.refused = max(system.SinceBoot()-d, 1)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 )
 
 // The record of logins is stored in two files, so that a rollback to an older release loses nothing.
@@ -50,7 +50,7 @@ func (k knownLogin) hasDetails() bool { return k.Logged || k.Certified != "" || 
 func (r *record) locateDetails() string { return strings.TrimSuffix(r.path, ".json") + "-details.json" }
 
 func (r *record) load() {
-	r.data = recordFile{Format: recordFormat, Boot: systemd.ReadBootID(), Doubts: map[string]owners{}, Logins: map[string]knownLogin{}}
+	r.data = recordFile{Format: recordFormat, Boot: system.ReadBootID(), Doubts: map[string]owners{}, Logins: map[string]knownLogin{}}
 	if r.path == "" {
 		return
 	}

@@ -11,8 +11,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -68,7 +67,7 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 //
 // Each connection is counted once, even if it has to be ended twice. That can happen if sshd forks a
 // process after noded has listed the processes, and the new process forks again.
-func (s *Sessions) countEnded(key string, conn processes.Connection) {
+func (s *Sessions) countEnded(key string, conn system.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if conn.Remote.IsValid() && slices.Contains(s.counted, conn.Link()) {
@@ -139,7 +138,7 @@ func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
 func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
-	v, err := s.takeSurvey(ctx, proctable.FindLook(ctx))
+	v, err := s.takeSurvey(ctx, system.FindLook(ctx))
 	if err == nil {
 		s.endRevoked(ctx, s.copyPending(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)

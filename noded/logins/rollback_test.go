@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/testing/rollbacktest"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 )
 
 // releasedRecord is logins.json as releases 0.4.0 and 0.5.0 know it.
@@ -62,7 +62,7 @@ func TestOlderReleasesReadFiles(t *testing.T) {
 }
 
 func TestRecordOf050IsSplitAtTheStart(t *testing.T) {
-	for boot, want := range map[string]knownLogin{systemd.ReadBootID(): completeLogin, "an earlier boot": {}} {
+	for boot, want := range map[string]knownLogin{system.ReadBootID(): completeLogin, "an earlier boot": {}} {
 		path := filepath.Join(t.TempDir(), "logins.json")
 		writeAsRelease(t, path, boot, map[string]login050{"a": {loginIn040, true, "SHA256:a", "192.0.2.1:4000"}})
 		wantStoredLogin(t, path, want)
@@ -87,7 +87,7 @@ func TestDetailsReturnAfterRollback(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := saveCompleteLogin(t)
-			writeAsRelease(t, path, systemd.ReadBootID(), c.written)
+			writeAsRelease(t, path, system.ReadBootID(), c.written)
 			wantStoredLogin(t, path, c.want)
 		})
 	}

@@ -5,15 +5,14 @@ import (
 	"os/user"
 	"slices"
 
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // servesAccount reports whether p is an sshd process that serves a login to d.Account, authenticated or
 // not. It uses the account name in the process title, which may be an alias. If the title has no name,
 // it uses the owner of the process. Processes of other unprivileged users never match, whatever their
 // titles claim.
-func (d SSHD) servesAccount(p processes.Process, proc processes.ProcDir) bool {
+func (d SSHD) servesAccount(p system.Process, proc system.ProcDir) bool {
 	if name := p.TitledAccount(); name != "" {
 		return d.isNamed(name) && (proc.IsTrusted(p.PID) || d.owns(p, proc))
 	}
@@ -22,7 +21,7 @@ func (d SSHD) servesAccount(p processes.Process, proc processes.ProcDir) bool {
 
 func (d SSHD) isNamed(name string) bool { return name == d.Account || sameAccount(name, d.Account) }
 
-func (d SSHD) owns(p processes.Process, proc processes.ProcDir) bool {
+func (d SSHD) owns(p system.Process, proc system.ProcDir) bool {
 	uid, ok := proc.User(p.PID)
 	return ok && uid == d.UID
 }
@@ -38,16 +37,16 @@ func sameAccount(a, b string) bool {
 }
 
 // listProcesses returns sshd's processes, their descendants, and all new processes.
-func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, error) {
-	return proctable.FindProcessTable(s.proc).ListInvolved(look)
+func (s *Sessions) listProcesses(look system.Look) ([]system.Process, error) {
+	return system.FindProcessTable(s.proc).ListInvolved(look)
 }
 
 // selectServing returns the sshd processes in v.list that serve the managed account and still need to
 // be examined. It skips those that are known to belong to another node or to one of v.logins. It also
 // updates s.others and s.oldest.
-func (s *Sessions) selectServing(v survey) (list []processes.Process) {
+func (s *Sessions) selectServing(v survey) (list []system.Process) {
 	oldest := v.taken
-	others := map[processes.ProcessID]bool{}
+	others := map[system.ProcessID]bool{}
 	known := indexByPID(v.logins)
 
 	for _, p := range v.list {
@@ -88,10 +87,10 @@ func indexByPID(logins []*login) map[int]*login {
 // recallLogins returns copies of the logins from the previous snapshot that need not be examined again.
 // That is the case if the journal has confirmed a login's key, no revocation affects the login, and the
 // same sshd processes still serve the login.
-func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
+func (s *Sessions) recallLogins(list []system.Process) (recalled []*login) {
 	revoked := s.copyPending()
 	known := indexByPID(s.surveyed)
-	serving := map[*login][]processes.Process{}
+	serving := map[*login][]system.Process{}
 	for _, p := range list {
 		if l := cmp.Or(known[p.PID], known[p.Parent]); l != nil && p.BelongsToSSHD() {
 			serving[l] = append(serving[l], p)
@@ -115,4 +114,4 @@ func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 
 // UseProcesses makes s read processes from dir instead of /proc, as a simulated node requires. It must
 // be called before any other method.
-func (s *Sessions) UseProcesses(dir processes.ProcDir) { s.proc, s.logged.proc = dir, dir }
+func (s *Sessions) UseProcesses(dir system.ProcDir) { s.proc, s.logged.proc = dir, dir }

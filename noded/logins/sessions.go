@@ -16,10 +16,8 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
 	"rolekey/noded/keylogins"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 const (
@@ -91,7 +89,7 @@ type Config struct {
 // but not the other way round.
 type Sessions struct {
 	cfg       Config
-	proc      processes.ProcDir
+	proc      system.ProcDir
 	root      string        // root directory under which to look for a Ganeti installation
 	awaitLock chan struct{} // a lock that serializes calls of Await
 	wake      chan struct{} // wakes Run
@@ -104,10 +102,10 @@ type Sessions struct {
 	oneMethodUntil atomic.Int64
 
 	sweeping sync.Mutex
-	others   map[processes.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
-	surveyed []*login                     // logins found by the latest takeSurvey; guarded by sweeping
-	ended    map[string]bool              // names of the sshd processes that were killed; guarded by sweeping
-	hangups  hangups                      // recently ended logins; guarded by sweeping
+	others   map[system.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
+	surveyed []*login                  // logins found by the latest takeSurvey; guarded by sweeping
+	ended    map[string]bool           // names of the sshd processes that were killed; guarded by sweeping
+	hangups  hangups                   // recently ended logins; guarded by sweeping
 
 	record      record
 	keyLogins   *keylogins.Queue // nil if there is no journal
@@ -147,7 +145,7 @@ func New(cfg Config) *Sessions {
 	s := newSessions(cfg)
 	s.load()
 	if cfg.Journal != nil {
-		s.record.beginAudit(systemd.ReadMonotonic())
+		s.record.beginAudit(system.ReadMonotonic())
 		s.openKeyLogins()
 	}
 	return s
@@ -156,7 +154,7 @@ func New(cfg Config) *Sessions {
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
 		cfg:         cfg,
-		proc:        processes.Proc,
+		proc:        system.Proc,
 		root:        "/",
 		awaitLock:   make(chan struct{}, 1),
 		wake:        make(chan struct{}, 1),
@@ -165,7 +163,7 @@ func newSessions(cfg Config) *Sessions {
 		ended:       map[string]bool{},
 		quotas:      loginQuotas{},
 		record:      record{path: cfg.Record, log: cfg.Log},
-		logged:      loginTable{proc: processes.Proc, entries: map[int][]systemd.Login{}},
+		logged:      loginTable{proc: system.Proc, entries: map[int][]system.Login{}},
 		backlog:     make(chan struct{}),
 		lookups:     make(chan lookup),
 		formerNodes: map[netip.Prefix]cluster.NodeID{},
@@ -224,7 +222,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 }
 
 func (s *Sessions) repeatSweeps(ctx context.Context) error {
-	_, _ = s.listProcesses(proctable.ForSweep) // warm the process cache, so that the first sweep is fast
+	_, _ = s.listProcesses(system.ForSweep) // warm the process cache, so that the first sweep is fast
 	for {
 		if err := task.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
 			return err
@@ -280,7 +278,7 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	if err := s.cfg.Step("sweep"); err != nil {
 		return 0, err
 	}
-	v, err := s.takeSurvey(ctx, proctable.ForSweep)
+	v, err := s.takeSurvey(ctx, system.ForSweep)
 	if err != nil {
 		return 0, err
 	}

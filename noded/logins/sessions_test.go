@@ -19,8 +19,8 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 // newSweeper returns Sessions for the port of l, or for port 22.
@@ -147,7 +147,7 @@ func TestServes(t *testing.T) {
 		"sshd: bob@pts/0": false, "sshd: rooted@pts/0": false, "sshd-session: bob [priv]": false, "sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups": false,
 		"sshd: [accepted]": false, "sshd-session: unknown [priv]": false, "login: root": false, "/usr/sbin/sshd -D -o x: root": false, "bash": false, "": false,
 	} {
-		if got := (SSHD{Account: "root"}).servesAccount(processes.Process{ProcessID: processes.ProcessID{PID: os.Getpid()}, Title: title}, processes.Proc); got != want {
+		if got := (SSHD{Account: "root"}).servesAccount(system.Process{ProcessID: system.ProcessID{PID: os.Getpid()}, Title: title}, system.Proc); got != want {
 			t.Errorf("%q: %v", title, got)
 		}
 	}
@@ -206,7 +206,7 @@ func TestSweepFile(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSweeper(t, nil)
-		s.proc = processes.ProcDir(t.TempDir())
+		s.proc = system.ProcDir(t.TempDir())
 		found := errors.New("crash")
 		s.cfg.Step = func(string) error { return found }
 		want := revocation{From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}, Keys: []string{"AAAA"}}
@@ -241,7 +241,7 @@ func TestSweepFile(t *testing.T) {
 
 func TestSweepFileDamaged(t *testing.T) {
 	s := newSweeper(t, nil)
-	s.proc = processes.ProcDir(t.TempDir())
+	s.proc = system.ProcDir(t.TempDir())
 	write(t, s.cfg.File, []byte("junk"))
 	s.load()
 	if s.sweepIfDue(t.Context()); atomicfile.Exists(s.cfg.File) {
@@ -279,7 +279,7 @@ func TestSweepsFollowEarlierConnections(t *testing.T) {
 	defer l.Close()
 	s := newSweeper(t, l)
 	s.add(revocation{Keys: []string{"AAAA"}, people: true})
-	check := func(when string, proc processes.ProcDir, refused, want time.Duration) {
+	check := func(when string, proc system.ProcDir, refused, want time.Duration) {
 		t.Helper()
 		s.UseProcesses(proc)
 		s.pending.refused, s.clean = refused, 0
@@ -287,14 +287,14 @@ func TestSweepsFollowEarlierConnections(t *testing.T) {
 			t.Errorf("%s: the next sweep is in %s, want %s", when, got, want)
 		}
 	}
-	none := processes.ProcDir(t.TempDir())
+	none := system.ProcDir(t.TempDir())
 	check("while sshd accepts the key", none, 0, personPause)
-	check("without connections", none, processes.SinceBoot()-time.Second, sweepPause)
+	check("without connections", none, system.SinceBoot()-time.Second, sweepPause)
 	sshdtest.Pretend(t, l, "sshd: [accepted]", netip.MustParseAddr("127.66.0.1"))
 	waittest.Wait{Limit: patience}.UntilTrue(t, "the process has its title", func() bool {
-		list, _ := processes.Proc.List("")
-		return slices.ContainsFunc(list, func(p processes.Process) bool { return p.Title == "sshd: [accepted] 600" })
+		list, _ := system.Proc.List("")
+		return slices.ContainsFunc(list, func(p system.Process) bool { return p.Title == "sshd: [accepted] 600" })
 	})
-	check("with an earlier connection", processes.Proc, processes.SinceBoot(), personPause)
-	check("with a later connection", processes.Proc, 1, sweepPause)
+	check("with an earlier connection", system.Proc, system.SinceBoot(), personPause)
+	check("with a later connection", system.Proc, 1, sweepPause)
 }

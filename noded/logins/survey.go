@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // survey is a snapshot of the SSH connections to the managed account.
@@ -19,7 +17,7 @@ type survey struct {
 	// If several nodes run on this machine, the field "others" holds the logins to the other nodes.
 	// sshd may write the auth files of all nodes' logins to the same /tmp.
 	others []*login
-	list   []processes.Process // sshd's processes, their descendants, and all new processes
+	list   []system.Process // sshd's processes, their descendants, and all new processes
 	// The field "taken" is when the snapshot began, measured since boot like the start time of a
 	// process. It is set slightly early, because the kernel rounds start times to clock ticks.
 	taken time.Duration
@@ -32,19 +30,19 @@ type survey struct {
 // takeSurvey lists the current logins and determines how each authenticated. Unless the argument look
 // requests a full scan of the processes, takeSurvey reuses the previous results for logins that are
 // already identified and unchanged. The caller must hold s.sweeping.
-func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v survey, err error) {
+func (s *Sessions) takeSurvey(ctx context.Context, look system.Look) (v survey, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
 	}
 
 	listed := time.Now()
-	v.taken = processes.SinceBoot() - startSlack
-	v.started = systemd.ReadMonotonic()
+	v.taken = system.SinceBoot() - startSlack
+	v.started = system.ReadMonotonic()
 	if v.list, err = s.listProcesses(look); err != nil {
 		return v, err
 	}
 
-	if look == proctable.ForSweep || look == proctable.ForLogin {
+	if look == system.ForSweep || look == system.ForLogin {
 		v.logins = s.recallLogins(v.list)
 	}
 	found, err := s.findLogins(s.selectServing(v))
@@ -98,7 +96,7 @@ func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 			continue
 		}
 		if !slices.ContainsFunc(ours, func(l *login) bool { return l.isServedBy(p.PID) }) {
-			others = append(others, &login{serves: []processes.Process{p}})
+			others = append(others, &login{serves: []system.Process{p}})
 		}
 	}
 	return others
@@ -106,8 +104,8 @@ func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 
 // isSubsystem reports whether a process is a child of the sshd process that serves a login's
 // channels, as internal-sftp is.
-func isSubsystem(p processes.Process, list []processes.Process) bool {
-	return slices.ContainsFunc(list, func(o processes.Process) bool { return o.PID == p.Parent && o.ServesChannels() })
+func isSubsystem(p system.Process, list []system.Process) bool {
+	return slices.ContainsFunc(list, func(o system.Process) bool { return o.PID == p.Parent && o.ServesChannels() })
 }
 
 func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Time) {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Logins in progress
@@ -25,7 +25,7 @@ func (s *Sessions) Undecided(ctx context.Context, from []netip.Prefix) (map[stri
 	if err != nil {
 		return nil, err
 	}
-	return s.proc.UndecidedLogins(processes.LoginFilter{From: from, Local: s.cfg.Local, Port: d.Port})
+	return s.proc.UndecidedLogins(system.LoginFilter{From: from, Local: s.cfg.Local, Port: d.Port})
 }
 
 // Connecting returns identifiers for the ssh client processes of uid that are not yet connected to any
@@ -38,7 +38,7 @@ func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) 
 		return nil, err
 	}
 
-	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.isRecentProcess(p, uid) || s.proc.HasOtherRoot(p.PID) })
+	list = slices.DeleteFunc(list, func(p system.Process) bool { return !s.isRecentProcess(p, uid) || s.proc.HasOtherRoot(p.PID) })
 	if list, err = s.proc.ListUnconnected(list, ports); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) 
 
 // isRecentProcess reports whether p belongs to uid, started within the last loginWindow, and is still
 // running.
-func (s *Sessions) isRecentProcess(p processes.Process, uid int) bool {
+func (s *Sessions) isRecentProcess(p system.Process, uid int) bool {
 	if p.Title == "" || time.Since(convertToWallTime(p.Began)) > loginWindow {
 		return false
 	}

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/waittest"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 var (
@@ -136,7 +136,7 @@ func TestUndecidedElsewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := slices.IndexFunc(list, func(p processes.Process) bool { return p.PID == cmd.Process.Pid })
+		i := slices.IndexFunc(list, func(p system.Process) bool { return p.PID == cmd.Process.Pid })
 		return all[list[i].Name()]
 	}
 	mock := sshdtest.CopyAsSSHD(t, "/bin/cat")

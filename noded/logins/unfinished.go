@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -39,12 +39,12 @@ func (l *login) isUnfinished() bool { return !l.isAuthenticated() && l.logged ==
 func (s *Sessions) watchUnfinished(v survey) {
 	awaitsLookup := func(l *login) bool { return s.awaitsEntry(l) && v.taken-l.findEarliestFileTime() <= entryDelay }
 	if len(s.listUnfinished(v)) > 0 || slices.ContainsFunc(v.logins, awaitsLookup) {
-		s.watchUntil.Store(int64(processes.SinceBoot() + watchAfter))
+		s.watchUntil.Store(int64(system.SinceBoot() + watchAfter))
 	}
 }
 
 func (s *Sessions) isWatching() bool {
-	return processes.SinceBoot() < time.Duration(s.watchUntil.Load())
+	return system.SinceBoot() < time.Duration(s.watchUntil.Load())
 }
 
 // listUnfinished returns the logins that are still authenticating and may have used a revoked key. Such
@@ -79,7 +79,7 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 // mayBeDecidedSoon reports whether l may have used a revoked key, and sshd or the journal may be about
 // to reveal which key it used.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
-	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(personGrace.age)
+	isNew := system.SinceBoot()-l.findStartTime() < slack.Add(personGrace.age)
 	awaitsMethod := l.severalMethods && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
 	return (isNew && awaitsMethod) || s.awaitsEntry(l)
 }

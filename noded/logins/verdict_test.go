@@ -17,15 +17,14 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/audit"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
 // placeLogin gives a login the address 192.0.2.2, and a process ID that Linux never assigns.
 func placeLogin(l login, began time.Duration) *login {
 	l.conn.Remote = netip.MustParseAddrPort("192.0.2.2:4000")
-	l.serves = []processes.Process{{ProcessID: processes.ProcessID{PID: 1 << 30}, Began: began}}
+	l.serves = []system.Process{{ProcessID: system.ProcessID{PID: 1 << 30}, Began: began}}
 	return &l
 }
 
@@ -48,8 +47,8 @@ func TestG4VerdictAwaitsKey(t *testing.T) {
 		"too old for an address":  {why: byAddress, people: true, age: nodeGrace.age + ms},
 		"too old for a node":      {why: byDoubt, age: nodeGrace.age + ms},
 		"has a file":              {login: login{auth: authInfo{files: []string{"a"}}}, why: byAddress},
-		"logged with a key":       {login: login{logged: &systemd.Login{Key: "a"}}, why: byAddress},
-		"logged without a key":    {login: login{logged: &systemd.Login{}}, why: byAddress, want: true},
+		"logged with a key":       {login: login{logged: &system.Login{Key: "a"}}, why: byAddress},
+		"logged without a key":    {login: login{logged: &system.Login{}}, why: byAddress, want: true},
 		"began at the refusal":    {why: byAddress, age: ms, refused: ms, want: true},
 		"began after the refusal": {why: byAddress, refused: ms},
 		"refused long ago":        {why: byAddress, age: nodeGrace.age, refused: nodeGrace.after},
@@ -71,7 +70,7 @@ func TestG4VerdictAwaitsKey(t *testing.T) {
 func TestG4VerdictOfSweep(t *testing.T) {
 	key := ct.SSHKey("ssh", 1)
 	prints := []string{sshkeys.Fingerprint(key)}
-	began := processes.SinceBoot() + time.Hour // so that the login is new, however slow the test is
+	began := system.SinceBoot() + time.Hour // so that the login is new, however slow the test is
 	address, keys := prefixes("192.0.2.2"), []string{keyText(key)}
 	has, mayHave, other := login{id: identity{exact, prints, ""}}, login{id: identity{narrowed, prints, ""}}, identity{certainty: exact}
 	type outcome struct {
@@ -101,13 +100,13 @@ func TestG4VerdictOfSweep(t *testing.T) {
 		"person's key awaited":            {revoked: revocation{Keys: keys, people: true}, tells: true, want: outcome{found: 1, doubted: true}},
 		"other key":                       {login: login{id: other}, revoked: revocation{Keys: keys}},
 		"other key, not logged yet":       {login: login{id: other}, revoked: revocation{Keys: keys}, journal: true, want: doubted},
-		"other key, logged":               {login: login{id: other, logged: &systemd.Login{}}, revoked: revocation{Keys: keys}, journal: true},
+		"other key, logged":               {login: login{id: other, logged: &system.Login{}}, revoked: revocation{Keys: keys}, journal: true},
 		"earlier revocation":              {login: has, outlived: true, want: outcome{1, true, true}},
 		"key given back":                  {login: has, outlived: true, allowedFrom: "192.0.2.2", want: doubted},
 		"key given back elsewhere":        {login: has, outlived: true, allowedFrom: "192.0.2.3", want: outcome{1, true, true}},
 	} {
 		s, l := newSweeper(t, nil), placeLogin(c.login, began)
-		s.proc = processes.ProcDir(t.TempDir())
+		s.proc = system.ProcDir(t.TempDir())
 		l.auth.own = &authFile{path: filepath.Join(t.TempDir(), "sshauth")}
 		write(t, l.auth.own.path, nil)
 		if c.journal {
@@ -153,7 +152,7 @@ func TestG4VerdictTrustsOnlyEvidence(t *testing.T) {
 		"certified key of a node":  {login{known: knownLogin{Logged: true, Keys: nodes, Certified: nodes[0]}}, false},
 		"trusted file":             {login{auth: file}, true},
 		"untrusted file":           {login{auth: authInfo{keys: good, own: file.own, files: []string{"a"}}, id: id}, false},
-		"file against the journal": {login{auth: file, logged: &systemd.Login{Key: unknown[0]}}, false},
+		"file against the journal": {login{auth: file, logged: &system.Login{Key: unknown[0]}}, false},
 		"idle":                     {login{id: id}, true},
 		"idle, guessed":            {login{id: id, guessed: true}, false},
 		"idle, unknown method":     {login{id: identity{certainty: exact}}, false},
@@ -198,7 +197,7 @@ func TestG4VerdictStopsProcessesFirst(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = errors.Join(cat.Process.Kill(), cat.Wait()) })
 
-	l := &login{serves: []processes.Process{processes.Proc.Describe(processes.ProcessID{PID: cat.Process.Pid})}}
+	l := &login{serves: []system.Process{system.Proc.Describe(system.ProcessID{PID: cat.Process.Pid})}}
 	newSweeper(t, nil).suspendLogins(survey{}, map[*login]verdict{l: {}})
 	_ = in.Close() // cat exits unless it is stopped
 
@@ -212,11 +211,11 @@ func TestVerdictIsCounted(t *testing.T) {
 	node := sshkeys.Authorized{Node: ct.NodeID(2), From: prefixes("192.0.2.2")}
 	for name, c := range map[string]struct {
 		why    verdict
-		logged *systemd.Login
+		logged *system.Login
 		want   map[string]int
 	}{
-		"key":        {verdict{cause: byKey, key: "a"}, &systemd.Login{}, map[string]int{"a": 1}},
-		"address":    {verdict{cause: byAddress}, &systemd.Login{}, map[string]int{node.Node.String(): 1}},
+		"key":        {verdict{cause: byKey, key: "a"}, &system.Login{}, map[string]int{"a": 1}},
+		"address":    {verdict{cause: byAddress}, &system.Login{}, map[string]int{node.Node.String(): 1}},
 		"unfinished": {verdict{cause: byAddress}, nil, nil},
 	} {
 		s := newSweeper(t, nil)
@@ -236,7 +235,7 @@ func TestVerdictIsAudited(t *testing.T) {
 		`"op":"address"`:          {cause: byAddress},
 	} {
 		s := newSweeper(t, nil)
-		s.proc = processes.ProcDir(t.TempDir())
+		s.proc = system.ProcDir(t.TempDir())
 		path := filepath.Join(t.TempDir(), "audit.log")
 		s.cfg.Audit = audit.New(audit.Config{Path: path, Daemon: "noded", Now: time.Now})
 

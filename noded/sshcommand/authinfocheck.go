@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/internal/report/fault"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -76,6 +76,6 @@ func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error 
 // logsKeys reports whether the systemd journal records the key of each login. That is not so if sshd
 // requires several authentication methods, because it logs only the last one.
 func (c *Command) logsKeys(ctx context.Context, conf sshkeys.Config) bool {
-	host := systemd.OpenSystemd(c.cfg.Paths)
+	host := system.OpenSystemd(c.cfg.Paths)
 	return host != nil && !conf.IsQuiet() && !conf.DemandsSeveralMethods() && !c.cfg.SSHD.DemandsSeveralMethods() && host.HasJournal(ctx)
 }

@@ -9,8 +9,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // selectLogins returns a filter that matches SSH logins to this node from the addresses at which the
 // cluster's keys are valid.
-func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processes.LoginFilter) {
+func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f system.LoginFilter) {
 	for _, a := range sshd.Authorized(v.Map.Map) {
 		f.From = append(f.From, a.From...)
 	}
@@ -40,13 +40,13 @@ func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processe
 // drainLogins waits, for at most drainTime, until the logins in progress that match f have finished
 // authenticating. Logins that began before sshd's reload use the old configuration, so they still need
 // the keys in authorized_keys.
-func drainLogins(ctx context.Context, f processes.LoginFilter) {
+func drainLogins(ctx context.Context, f system.LoginFilter) {
 	ctx, cancel := slack.WithTimeout(ctx, drainTime)
 	defer cancel()
 	// If the logins cannot be listed, there is nothing to wait for.
-	waiting, _ := processes.Proc.UndecidedLogins(f)
+	waiting, _ := system.Proc.UndecidedLogins(f)
 	for len(waiting) > 0 && task.Pause(ctx, drainPause, nil) == nil {
-		if now, err := processes.Proc.UndecidedLogins(f); err == nil {
+		if now, err := system.Proc.UndecidedLogins(f); err == nil {
 			maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !now[name] })
 		}
 	}

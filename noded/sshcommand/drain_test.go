@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/internal/testing/waittest"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 // TestDrainWaitsOnlyForLoginsUnderWay: open sessions, connections without a session and
@@ -17,7 +17,7 @@ import (
 func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 	const candidate, stranger = "127.77.0.31", "127.77.0.32"
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "LoginGraceTime 0", "key")
-	f := processes.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}, Port: d.Addr.Port()}
+	f := system.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}, Port: d.Addr.Port()}
 	drain := func() (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -41,7 +41,7 @@ func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 	}
 	dial(candidate)
 	waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the kernel lists the connection", func() bool {
-		undecided, _ := processes.Proc.UndecidedLogins(f)
+		undecided, _ := system.Proc.UndecidedLogins(f)
 		return len(undecided) > 0
 	})
 	if took := drain(); took != drainTime {

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 )
 
 // Reload makes the listening sshd read its configuration again. It finds the process through pidFile.
@@ -30,7 +30,7 @@ func Reload(pidFile string, all bool) error {
 	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
 		signal := syscall.SIGHUP
-		before := processes.Proc.ListeningSockets(pid)
+		before := system.Proc.ListeningSockets(pid)
 		if borrowsSocket(pid) {
 			signal = syscall.SIGTERM
 		}
@@ -61,7 +61,7 @@ func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
-		now := processes.Proc.ListeningSockets(pid)
+		now := system.Proc.ListeningSockets(pid)
 		anew := len(now) > 0 && !slices.ContainsFunc(now, func(link string) bool { return slices.Contains(before, link) })
 		if (anew && slices.Contains(sshd.Listeners(pidFile, all), pid)) || task.Pause(ctx, reloadPause, nil) != nil {
 			return
@@ -72,9 +72,9 @@ func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 // lenderOf returns the parent of process pid. ok reports whether the parent also holds one of pid's
 // listening sockets, as with socket activation.
 func lenderOf(pid int) (parent int, ok bool) {
-	parent, _ = processes.Proc.Stat(pid)
-	theirs := processes.Proc.Sockets(parent)
-	return parent, slices.ContainsFunc(processes.Proc.ListeningSockets(pid), func(link string) bool { return slices.Contains(theirs, link) })
+	parent, _ = system.Proc.Stat(pid)
+	theirs := system.Proc.Sockets(parent)
+	return parent, slices.ContainsFunc(system.Proc.ListeningSockets(pid), func(link string) bool { return slices.Contains(theirs, link) })
 }
 
 func borrowsSocket(pid int) bool {
@@ -86,7 +86,7 @@ func borrowsSocket(pid int) bool {
 func awaitClosed(pid int) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
-	for len(processes.Proc.ListeningSockets(pid)) > 0 {
+	for len(system.Proc.ListeningSockets(pid)) > 0 {
 		if task.Pause(ctx, reloadPause, nil) != nil {
 			return
 		}

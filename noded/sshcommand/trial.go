@@ -8,16 +8,16 @@ import (
 
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 )
 
 // target holds the inputs for a test of whether sshd asks noded for keys.
 type target struct {
 	set    *sshd.Settings
 	at     netip.AddrPort
-	logins processes.LoginFilter // selects the logins that may still need the keys in authorized_keys
-	asked  bool                  // sshd was considered to ask noded for keys before this trial
+	logins system.LoginFilter // selects the logins that may still need the keys in authorized_keys
+	asked  bool               // sshd was considered to ask noded for keys before this trial
 }
 
 // trial is one test of whether sshd asks noded for keys. The test may take seconds and changes nothing,

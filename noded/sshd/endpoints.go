@@ -9,9 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Endpoint is an address or socket at which an sshd of this machine accepts connections.
@@ -74,7 +72,7 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 	var list []Endpoint
 	for _, p := range running {
 		found := describeProcess(p.PID, p.Title)
-		if hidesSockets := len(found) == 0 && strings.Contains(processes.Proc.Title(p.PID), "[listener]"); hidesSockets {
+		if hidesSockets := len(found) == 0 && strings.Contains(system.Proc.Title(p.PID), "[listener]"); hidesSockets {
 			found = []Endpoint{{Name: fmt.Sprintf("an unknown address (process %d)", p.PID), Persistent: true, command: p.Title}}
 		}
 		list = append(list, found...)
@@ -99,18 +97,18 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 }
 
 // listOwnListeners returns the processes of this machine's sshd that accept connections.
-func listOwnListeners(ctx context.Context) ([]processes.Process, error) {
-	all, err := proctable.Processes.ListInvolved(proctable.FindLook(ctx))
-	all = slices.DeleteFunc(all, func(p processes.Process) bool { return p.ServesConnection() || !processes.Proc.IsOwnSSHD(p) })
-	return slices.DeleteFunc(slices.Clone(all), func(p processes.Process) bool {
+func listOwnListeners(ctx context.Context) ([]system.Process, error) {
+	all, err := system.Processes.ListInvolved(system.FindLook(ctx))
+	all = slices.DeleteFunc(all, func(p system.Process) bool { return p.ServesConnection() || !system.Proc.IsOwnSSHD(p) })
+	return slices.DeleteFunc(slices.Clone(all), func(p system.Process) bool {
 		// Drop the children that a listening sshd has forked to serve one connection.
-		return slices.ContainsFunc(all, func(parent processes.Process) bool { return parent.PID == p.Parent })
+		return slices.ContainsFunc(all, func(parent system.Process) bool { return parent.PID == p.Parent })
 	}), err
 }
 
 func describeProcess(pid int, command string) (list []Endpoint) {
-	elsewhere := processes.Proc.IsInOtherNetwork(pid)
-	for _, l := range processes.Proc.ListListenersOf(pid) {
+	elsewhere := system.Proc.IsInOtherNetwork(pid)
+	for _, l := range system.Proc.ListListenersOf(pid) {
 		e := Endpoint{Name: l.Local.String(), Address: l.Local, Persistent: true, command: command}
 		if elsewhere {
 			e.Name = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid)
@@ -121,7 +119,7 @@ func describeProcess(pid int, command string) (list []Endpoint) {
 	return list
 }
 
-func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
+func describeSocket(unit system.SSHSocket, address string) Endpoint {
 	e := Endpoint{Name: address, Persistent: !unit.Accepts, command: unit.Command}
 	e.isIdle = unit.IsStandard() && !unit.Accepts
 	e.isIncomplete = unit.LacksValue

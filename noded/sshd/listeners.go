@@ -8,8 +8,7 @@ import (
 	"strings"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/noded/internal/systemd"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -21,7 +20,7 @@ func Listeners(pidFile string, all bool) []int {
 		return []int{pid}
 	}
 	if all {
-		return processes.Proc.SSHDListeners()
+		return system.Proc.SSHDListeners()
 	}
 	return nil
 }
@@ -35,7 +34,7 @@ func listener(pidFile string) (pid int, ok bool) {
 		return 0, false
 	}
 	pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
-	return pid, err == nil && pid > 1 && processes.Proc.RunsSSHD(pid)
+	return pid, err == nil && pid > 1 && system.Proc.RunsSSHD(pid)
 }
 
 // runningOptions returns the command-line options of the sshd that the pid file identifies. If that
@@ -59,7 +58,7 @@ func (s *Server) runningOptions() []string {
 	}
 
 	if pid, ok := listener(pidFile); ok {
-		if text, _ := os.ReadFile(processes.Proc.File(pid, "cmdline")); len(text) > 0 { // cmdline is empty while sshd reloads
+		if text, _ := os.ReadFile(system.Proc.File(pid, "cmdline")); len(text) > 0 { // cmdline is empty while sshd reloads
 			s.seen = &recordedProcess{pidFile, sshkeys.RunningOptions(string(text))}
 			return s.seen.Options
 		}
@@ -84,7 +83,7 @@ func (s *Server) mayHaveUnknownOptions() bool {
 
 // findOwnSocket returns the systemd socket unit that starts this sshd on demand. It returns the zero
 // value if there is none, or if sshd is already listening.
-func (s *Server) findOwnSocket(ctx context.Context) (none systemd.SSHSocket) {
+func (s *Server) findOwnSocket(ctx context.Context) (none system.SSHSocket) {
 	if s.host == nil || s.found == nil || len(Listeners(s.found.PidFile(), false)) > 0 {
 		return none
 	}

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -42,12 +42,12 @@ func TestIdleSocketIsTheSameSSHD(t *testing.T) {
 	s := newInstalled(Overrides{}, record{Listener: &recordedProcess{Options: []string{"-o", "AuthorizedKeysCommand /x %u", "-o", "LogLevel=INFO"}}})
 	const command = "/usr/sbin/sshd -D -o AuthorizedKeysCommand /x %u"
 	for _, c := range []struct {
-		unit systemd.SSHSocket
+		unit system.SSHSocket
 		same bool
 	}{
-		{systemd.SSHSocket{Unit: "ssh.socket", Command: command}, true},
-		{systemd.SSHSocket{Unit: "ssh.socket", Command: command + " -o AuthorizedKeysFile=/y"}, false},
-		{systemd.SSHSocket{Unit: "rescue.socket", Command: command}, false},
+		{system.SSHSocket{Unit: "ssh.socket", Command: command}, true},
+		{system.SSHSocket{Unit: "ssh.socket", Command: command + " -o AuthorizedKeysFile=/y"}, false},
+		{system.SSHSocket{Unit: "rescue.socket", Command: command}, false},
 	} {
 		if same := s.findServer(describeSocket(c.unit, "0.0.0.0:22")) == s; same != c.same {
 			t.Errorf("%+v: %t", c.unit, same)

@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/noded/internal/proctable"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -68,13 +67,13 @@ func (s *Server) isInForce(set *Settings) bool {
 // the modification time of its pid file, which a reload rewrites, or else the start of the process.
 // known is false if the list may be incomplete.
 func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
-	all, err := proctable.Processes.ListInvolved(proctable.BeginFull())
+	all, err := system.Processes.ListInvolved(system.BeginFull())
 	named, _ := listener(pidFile)
-	boot := time.Now().Add(-processes.SinceBoot())
+	boot := time.Now().Add(-system.SinceBoot())
 	ownMachine := s.cfg.Paths.Root == ""
 
 	for _, p := range all {
-		listens := !p.ServesConnection() && processes.Proc.IsOwnSSHD(p)
+		listens := !p.ServesConnection() && system.Proc.IsOwnSSHD(p)
 		if p.PID == named {
 			if info, err := os.Stat(pidFile); err == nil {
 				times = append(times, info.ModTime())
@@ -92,8 +91,8 @@ func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 }
 
 func isInContainer(pid int) bool {
-	own, errOwn := os.Readlink(filepath.Join(string(processes.Proc), "self/ns/pid"))
-	theirs, err := os.Readlink(processes.Proc.File(pid, "ns/pid"))
+	own, errOwn := os.Readlink(filepath.Join(string(system.Proc), "self/ns/pid"))
+	theirs, err := os.Readlink(system.Proc.File(pid, "ns/pid"))
 	return errOwn == nil && err == nil && theirs != own
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -18,8 +18,8 @@ import (
 // read again after a failure and after a change of sshd, its configuration or the managed account.
 type Server struct {
 	cfg     Config
-	host    *systemd.Systemd // nil if the machine does not run systemd
-	store   *recordStore     // shared with the Servers of this machine's other sshd instances
+	host    *system.Systemd // nil if the machine does not run systemd
+	store   *recordStore    // shared with the Servers of this machine's other sshd instances
 	others  otherServers
 	options []string    // sshd's command-line options; if nil, they are read from the running process
 	several atomic.Bool // set once sshd has been seen to require several authentication methods
@@ -35,8 +35,8 @@ type Server struct {
 	asked       map[string]Question
 	version     *sshkeys.Version
 	answers     int
-	seen        *recordedProcess  // the last listening sshd seen since noded started
-	socket      systemd.SSHSocket // the systemd socket unit that starts this sshd; see findOwnSocket
+	seen        *recordedProcess // the last listening sshd seen since noded started
+	socket      system.SSHSocket // the systemd socket unit that starts this sshd; see findOwnSocket
 
 	askedForPeople    map[string]sshkeys.Config
 	unsupportedKeyLog sync.Once
@@ -46,7 +46,7 @@ type Server struct {
 
 // New returns a Server for the sshd that cfg describes. It does not query sshd yet.
 func New(cfg Config) *Server {
-	return &Server{cfg: cfg, store: new(recordStore), host: systemd.OpenSystemd(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
+	return &Server{cfg: cfg, store: new(recordStore), host: system.OpenSystemd(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
 }
 
 // Settings returns sshd's cached settings. It queries sshd first if no query has succeeded yet, or

@@ -14,8 +14,8 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/readiness"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
 
@@ -116,7 +116,7 @@ func (c *LoginKinds) sampleLogins(ctx context.Context, server *sshd.Server, set 
 // file than the one about which noded asks.
 func runsWithOtherConfig(server *sshd.Server, set *sshd.Settings, at paths.Layout) bool {
 	return slices.ContainsFunc(sshd.Listeners(set.PidFile(), false), func(pid int) bool {
-		title := processes.Proc.Title(pid) // empty while sshd reloads
+		title := system.Proc.Title(pid) // empty while sshd reloads
 		running := sshkeys.FindConfigFile(title)
 		if running == "" && title != "" && atomicfile.Exists(at.SSHDConfig()) {
 			// Without this file, sshd has another default, such as openSUSE's /usr/etc/ssh/sshd_config.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"rolekey/internal/testing/waittest"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 )
 
 func (m *machine) locateRecord() string {
@@ -147,7 +147,7 @@ case "$*" in -V) echo OpenSSH_9.2;; *=.ssh/a*) echo authorizedkeysfile .ssh/a;; 
 		cmd := &exec.Cmd{Path: program, Args: []string{"sshd: sshd -D " + options + " [listener]", "600"}}
 		m.must(cmd.Start())
 		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
-		waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the title", func() bool { return strings.Contains(processes.Proc.Title(cmd.Process.Pid), "[listener]") })
+		waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the title", func() bool { return strings.Contains(system.Proc.Title(cmd.Process.Pid), "[listener]") })
 		m.write(pidFile, fmt.Sprint(cmd.Process.Pid))
 		m.follow(alice, bob)
 	}

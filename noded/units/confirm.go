@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 var allParts = []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue}
@@ -57,7 +57,7 @@ func (g *grant) dateChange(c Change, at time.Duration) {
 func (r *Reloader) listConfirmed(u *unit) (confirmed map[string][]grants.Part) {
 	s := u.status
 	isDated := s.Started != 0 && s.Started <= r.readClock()
-	if s.State != unitctl.UnitActive || !s.HasMainProcess || !isDated || r.findFailure(u) != "" {
+	if s.State != system.UnitActive || !s.HasMainProcess || !isDated || r.findFailure(u) != "" {
 		return nil
 	}
 

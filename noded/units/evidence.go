@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -162,15 +162,15 @@ func (e *evidence) matchOpens() (found bool) {
 // noteStatus clears the changes that a start or stop has made irrelevant, and records which files the
 // unit read during startup. The files may not have been watched then, as during boot. In that case, the
 // observations from the last watched startup are kept.
-func (e *evidence) noteStatus(s unitctl.UnitStatus, asked, now time.Duration) {
-	if s.State == unitctl.UnitUnknown || s.Started > now {
+func (e *evidence) noteStatus(s system.UnitStatus, asked, now time.Duration) {
+	if s.State == system.UnitUnknown || s.Started > now {
 		return
 	}
 
-	isWatched := s.State == unitctl.UnitActive && e.watched != 0 && e.watched < s.Started
+	isWatched := s.State == system.UnitActive && e.watched != 0 && e.watched < s.Started
 	isInStart := func(at time.Duration) bool { return s.Started < at && at <= max(s.Started, s.Activated)+startTime }
 	e.updateParts(func(r *partEvidence) {
-		if r.Changed < s.Started || (s.State == unitctl.UnitStopped && r.Changed < asked) {
+		if r.Changed < s.Started || (s.State == system.UnitStopped && r.Changed < asked) {
 			r.Changed = 0
 		}
 		if isWatched {

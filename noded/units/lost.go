@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/report/textform"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -48,5 +48,5 @@ func (r *Reloader) describeReload(u *unit) rpc.UnitReport {
 
 // hasFailedRunning reports whether the unit runs, and its reload or restart has failed.
 func (u *unit) hasFailedRunning(report rpc.UnitReport) bool {
-	return !report.Pending && !report.Manual && u.status.State == unitctl.UnitActive
+	return !report.Pending && !report.Manual && u.status.State == system.UnitActive
 }

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 // After a reload or restart, noded watches whether the unit survives. Until the unit has been seen to
@@ -23,7 +23,7 @@ const showLimit = 30 * time.Second
 
 // inspectUnits queries systemd for the status of the named units with a single command, and updates
 // their records from the result.
-func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl.UnitStatus, error) {
+func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]system.UnitStatus, error) {
 	r.mu.Lock()
 	asked := r.readClock()
 	r.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl
 	return list, err
 }
 
-func (r *Reloader) inspectUnit(ctx context.Context, u *unit) (unitctl.UnitStatus, error) {
+func (r *Reloader) inspectUnit(ctx context.Context, u *unit) (system.UnitStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, showLimit)
 	defer cancel()
 	list, err := r.inspectUnits(ctx, u.name)
@@ -60,9 +60,9 @@ func (r *Reloader) inspectUnit(ctx context.Context, u *unit) (unitctl.UnitStatus
 // stopped, will read at its next start.
 func (r *Reloader) noteLoading(u *unit) {
 	switch s := u.status; {
-	case s.State == unitctl.UnitStopped:
+	case s.State == system.UnitStopped:
 		r.dropChanges(u, func(c change) bool { return c.At < u.seen })
-	case s.State == unitctl.UnitUnknown, s.Started > r.readClock():
+	case s.State == system.UnitUnknown, s.Started > r.readClock():
 		// Nothing can be concluded. A start time in the future must come from a different clock.
 	default:
 		r.dropChanges(u, func(c change) bool { return c.At < s.Started })
@@ -95,23 +95,23 @@ func (r *Reloader) endActivity(u *unit, a *activity) {
 // clears u.Died once the unit has run again.
 func (r *Reloader) noteDeath(u *unit) {
 	s := u.status
-	if u.Died != 0 && (s.State == unitctl.UnitActive || (s.State == unitctl.UnitStopped && !s.Failed && s.Started > u.Died)) {
+	if u.Died != 0 && (s.State == system.UnitActive || (s.State == system.UnitStopped && !s.Failed && s.Started > u.Died)) {
 		u.Died = 0
 	}
 
 	switch age := u.seen - u.Touched; {
 	case u.Touched == 0:
-	case s.State == unitctl.UnitStopped && (s.Failed || !u.survived):
+	case s.State == system.UnitStopped && (s.Failed || !u.survived):
 		u.Touched = 0
 		u.Died = u.seen
 		r.cfg.Log.Error("A unit has ended after its reload or restart, and noded does not start it", zap.String("unit", u.name))
 	case u.acting > 0:
-	case s.State == unitctl.UnitActive && u.processStarted != 0 && s.Started != u.processStarted:
+	case s.State == system.UnitActive && u.processStarted != 0 && s.Started != u.processStarted:
 		u.Touched = 0
 		r.cfg.Log.Warn("A unit has started again right after its reload, which may have ended it", zap.String("unit", u.name))
-	case s.State == unitctl.UnitStopped, s.State == unitctl.UnitActive && age >= failureTime, age >= commandTimeout:
+	case s.State == system.UnitStopped, s.State == system.UnitActive && age >= failureTime, age >= commandTimeout:
 		u.Touched = 0
-	case s.State == unitctl.UnitActive && age >= cleanExitTime:
+	case s.State == system.UnitActive && age >= cleanExitTime:
 		u.survived = true
 	}
 }
@@ -128,7 +128,7 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 
 	r.update(func() {
 		u.acting++
-		watched = u.status.State != unitctl.UnitUnknown
+		watched = u.status.State != system.UnitUnknown
 		if watched {
 			u.processStarted = 0
 			if k == kindReload && !u.restarting {

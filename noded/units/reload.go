@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 const (
@@ -22,11 +22,11 @@ const (
 // reloadIfRunning reloads a unit unless the unit is stopped. The unit must read its files after this
 // call began. But if a start or reload is already in progress, systemd merges the new reload into that
 // job, and the files may have been read earlier. So a unit that was busy is reloaded again.
-func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.UnitStatus, reload func() error) error {
+func reloadIfRunning(ctx context.Context, unit string, show func() system.UnitStatus, reload func() error) error {
 	for range attempts {
 		before := show()
 		switch {
-		case before.State == unitctl.UnitAbsent:
+		case before.State == system.UnitAbsent:
 			return describeAbsence(unit, kindReload)
 		case before.IsIdle():
 			return nil
@@ -48,7 +48,7 @@ func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.UnitS
 
 // explainNoReload returns the error for a running unit that systemd cannot reload. systemd says that of
 // every unit whose file it has not loaded, even if the file has an ExecReload.
-func explainNoReload(unit string, status unitctl.UnitStatus) error {
+func explainNoReload(unit string, status system.UnitStatus) error {
 	switch status.BadLoadState {
 	case "":
 		return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
@@ -72,7 +72,7 @@ func (r *Reloader) attemptReload(ctx context.Context, u *unit) {
 	r.update(func() { began = r.readClock() })
 	one, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	err := reloadIfRunning(one, u.name, func() unitctl.UnitStatus {
+	err := reloadIfRunning(one, u.name, func() system.UnitStatus {
 		status, _ := r.inspectUnit(one, u) // if systemd does not answer, the reload reports why
 		return status
 	}, func() error { return r.reloadIfDue(one, u) })

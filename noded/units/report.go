@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/slack"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -124,7 +124,7 @@ func (r *Reloader) listNames(further []string) []string {
 	return sortUnique(names)
 }
 
-func (r *Reloader) describeService(name string, s unitctl.UnitStatus) rpc.ServiceReport {
+func (r *Reloader) describeService(name string, s system.UnitStatus) rpc.ServiceReport {
 	report := rpc.ServiceReport{Unit: name}
 	if u := r.units[name]; u != nil {
 		if u.seen != 0 {
@@ -135,11 +135,11 @@ func (r *Reloader) describeService(name string, s unitctl.UnitStatus) rpc.Servic
 		report.Unopened, report.Confirmed = r.listUnopened(u), r.listConfirmed(u)
 		report.Failure = r.findFailure(u)
 		if report.Failure != "" {
-			s.State, s.Failed = unitctl.UnitStopped, true
+			s.State, s.Failed = system.UnitStopped, true
 		}
 	}
 
-	report.NoProcess = s.State == unitctl.UnitActive && s.NoProcess
+	report.NoProcess = s.State == system.UnitActive && s.NoProcess
 	report.State = rpc.ServiceState(s.State)
 	report.CannotReload = s.CannotReload
 	report.Failed = s.Failed

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 // mayRestart reports whether a restart is due, and no further change of the files is under way.
@@ -55,7 +55,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 
 // prepareRestart queries the status of u. ok is true if the unit needs a restart and is ready for it,
 // so that only the master's permission is missing.
-func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.UnitStatus, ok bool) {
+func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status system.UnitStatus, ok bool) {
 	status, err := r.inspectUnit(ctx, u)
 	r.update(func() {
 		if err == nil {
@@ -66,7 +66,7 @@ func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.
 		case !u.Backlog.hasKind(kindRestart) || ctx.Err() != nil:
 		case err != nil:
 			r.failRestart(u, err)
-		case status.State != unitctl.UnitActive || status.Busy:
+		case status.State != system.UnitActive || status.Busy:
 			r.awaitJob(u)
 		default:
 			ok = true
@@ -77,11 +77,11 @@ func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.
 
 // findObstacle returns an error that says why u, which has the status s, cannot be restarted, or nil if
 // it can.
-func findObstacle(u *unit, s unitctl.UnitStatus) error {
+func findObstacle(u *unit, s system.UnitStatus) error {
 	switch lost := u.Backlog.listGrants(kindLoss); {
-	case s.State == unitctl.UnitAbsent:
+	case s.State == system.UnitAbsent:
 		return describeAbsence(u.name, kindRestart)
-	case s.State == unitctl.UnitUnknown:
+	case s.State == system.UnitUnknown:
 		return fmt.Errorf("systemd does not say whether %s runs", u.name)
 	case len(lost) > 0:
 		return cluster.Errorf(cluster.CodeConflict,
@@ -123,7 +123,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 //
 // Afterwards the restart still counts as in progress, normally until watchUnit sees that the unit
 // works; see isInTurn.
-func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.UnitStatus, began time.Duration) error {
+func (r *Reloader) restartUnit(ctx context.Context, u *unit, before system.UnitStatus, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 
@@ -142,7 +142,7 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Unit
 	if err != nil {
 		return err
 	}
-	if after.State == unitctl.UnitActive && after.Started != 0 && after.Started == before.Started {
+	if after.State == system.UnitActive && after.Started != 0 && after.Started == before.Started {
 		return fmt.Errorf("systemctl try-restart %s has not restarted it", u.name)
 	}
 

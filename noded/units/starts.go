@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/slack"
-	"rolekey/internal/unitctl"
 	"rolekey/noded/internal/handshake"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -46,7 +46,7 @@ type openTurn struct {
 // not active. It measures to the beginning of the query, so that a slow answer does not inflate the
 // result.
 func (u *unit) measureUptime() time.Duration {
-	if u.status.State != unitctl.UnitActive {
+	if u.status.State != system.UnitActive {
 		return 0
 	}
 	return u.seen - u.starts.since
@@ -58,16 +58,16 @@ func (r *Reloader) noteStarts(u *unit) {
 	s := u.status
 	now := r.readClock()
 	switch at := max(s.Started, s.Activated); {
-	case s.State == unitctl.UnitUnknown:
+	case s.State == system.UnitUnknown:
 		return
-	case s.State == unitctl.UnitStopped:
+	case s.State == system.UnitStopped:
 		u.starts.stopped = u.seen
-	case s.State == unitctl.UnitActive && (at != u.starts.activated || u.starts.since == 0):
+	case s.State == system.UnitActive && (at != u.starts.activated || u.starts.since == 0):
 		u.starts.activated = at
 		u.starts.since = min(cmp.Or(at, now), now)
 	}
 
-	switch isOff := s.State == unitctl.UnitAbsent || (s.State == unitctl.UnitStopped && !s.Failed); {
+	switch isOff := s.State == system.UnitAbsent || (s.State == system.UnitStopped && !s.Failed); {
 	case isOff && !u.restarting:
 		u.Failing = false
 		u.Turn = nil

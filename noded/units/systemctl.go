@@ -14,35 +14,34 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
-	"rolekey/internal/unitctl"
-	"rolekey/noded/internal/systemd"
+	"rolekey/noded/system"
 )
 
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
-var ErrNoSystemd = unitctl.ErrNoSystemd
+var ErrNoSystemd = system.ErrNoSystemd
 
-// NewManager returns a unitctl.UnitManager that runs the systemctl program below the given layout's root
+// NewManager returns a system.UnitManager that runs the systemctl program below the given layout's root
 // directory.
-func NewManager(at paths.Layout) unitctl.UnitManager { return systemctl{at} }
+func NewManager(at paths.Layout) system.UnitManager { return systemctl{at} }
 
 // showUnits returns one status for each of units. If the query fails, it returns the error and the
 // state Unknown for each.
-func showUnits(ctx context.Context, m unitctl.UnitManager, units ...string) ([]unitctl.UnitStatus, error) {
+func showUnits(ctx context.Context, m system.UnitManager, units ...string) ([]system.UnitStatus, error) {
 	list, err := m.ShowUnits(ctx, units...)
 	if err != nil {
-		return slices.Repeat([]unitctl.UnitStatus{{State: unitctl.UnitUnknown}}, len(units)), err
+		return slices.Repeat([]system.UnitStatus{{State: system.UnitUnknown}}, len(units)), err
 	}
 	return list, nil
 }
 
-// systemctl implements unitctl.UnitManager by running systemctl(1).
+// systemctl implements system.UnitManager by running systemctl(1).
 type systemctl struct{ at paths.Layout }
 
 const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
 
-func (systemctl) ReadBootID() string           { return systemd.ReadBootID() }
-func (systemctl) ReadMonotonic() time.Duration { return systemd.ReadMonotonic() }
+func (systemctl) ReadBootID() string           { return system.ReadBootID() }
+func (systemctl) ReadMonotonic() time.Duration { return system.ReadMonotonic() }
 
 func (c systemctl) ReloadUnit(ctx context.Context, unit string) error {
 	_, err := c.runCommand(ctx, []string{"reload"}, unit)
@@ -59,7 +58,7 @@ func (c systemctl) RestartUnit(ctx context.Context, unit string) error {
 	return err
 }
 
-func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitctl.UnitStatus, err error) {
+func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []system.UnitStatus, err error) {
 	out, err := c.runCommand(ctx, []string{"show", properties}, units...)
 	if err != nil {
 		return nil, err
@@ -74,14 +73,14 @@ func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitc
 }
 
 // parseStatus parses the output of "systemctl show" for one unit.
-func parseStatus(block string) unitctl.UnitStatus {
+func parseStatus(block string) system.UnitStatus {
 	p := map[string]string{}
 	for line := range strings.SplitSeq(block, "\n") {
 		key, value, _ := strings.Cut(line, "=")
 		p[key] = value
 	}
 
-	s := unitctl.UnitStatus{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
+	s := system.UnitStatus{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
 	s.Started = parseMicroseconds(p["InactiveExitTimestampMonotonic"])
 	s.Activated = parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
 	s.HasMainProcess = p["MainPID"] != "" && p["MainPID"] != "0"
@@ -90,26 +89,26 @@ func parseStatus(block string) unitctl.UnitStatus {
 
 	switch active := p["ActiveState"]; {
 	case active == "active":
-		s.State = unitctl.UnitActive
+		s.State = system.UnitActive
 		if p["LoadState"] != "loaded" {
 			s.BadLoadState = p["LoadState"]
 		}
 	case active == "reloading", active == "refreshing":
-		s.State, s.Busy = unitctl.UnitActive, true
+		s.State, s.Busy = system.UnitActive, true
 	case p["LoadState"] == "not-found":
-		return unitctl.UnitStatus{State: unitctl.UnitAbsent}
+		return system.UnitStatus{State: system.UnitAbsent}
 	case strings.Contains(p["SubState"], "auto-restart"):
-		s.State, s.Failed = unitctl.UnitStopped, true
+		s.State, s.Failed = system.UnitStopped, true
 	case active == "activating", active == "deactivating":
-		s.State = unitctl.UnitStarting
+		s.State = system.UnitStarting
 		s.Busy = true
 		s.Stopping = active == "deactivating"
 	case active != "inactive" && active != "failed":
-		s.State = unitctl.UnitUnknown
+		s.State = system.UnitUnknown
 	case s.Busy: // the unit's start is queued and waits for other units
-		s.State, s.Stopping = unitctl.UnitStarting, true
+		s.State, s.Stopping = system.UnitStarting, true
 	default:
-		s.State = unitctl.UnitStopped
+		s.State = system.UnitStopped
 		s.Failed = active == "failed"
 		s.StartLimit = s.Failed && p["Result"] == "start-limit-hit"
 	}
@@ -130,7 +129,7 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	if err := checkUnits(units); err != nil {
 		return "", err
 	}
-	program := systemd.FindProgram(c.at, "systemctl")
+	program := system.FindProgram(c.at, "systemctl")
 	if program == "" {
 		return "", ErrNoSystemd
 	}

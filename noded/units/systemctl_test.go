@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/unitctltest"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 // machine makes a root with a systemctl. The script sees its own folder as $here.
@@ -167,20 +167,20 @@ func TestG10OnlyReloadAndTryRestart(t *testing.T) {
 }
 
 func TestParseStatus(t *testing.T) {
-	for text, want := range map[string]unitctl.UnitStatus{
-		"ActiveState=active Job= InactiveExitTimestampMonotonic=1500": {State: unitctl.UnitActive, Started: 1500 * time.Microsecond},
-		"ActiveState=active Job=7 CanReload=no":                       {State: unitctl.UnitActive, Busy: true, CannotReload: true},
-		"ActiveState=active MainPID=7 NRestarts=33":                   {State: unitctl.UnitActive, HasMainProcess: true, Restarts: 33},
-		"ActiveState=active SubState=exited MainPID=0":                {State: unitctl.UnitActive, NoProcess: true},
-		"ActiveState=reloading":                                       {State: unitctl.UnitActive, Busy: true},
-		"ActiveState=activating SubState=start":                       {State: unitctl.UnitStarting, Busy: true},
-		"ActiveState=deactivating":                                    {State: unitctl.UnitStarting, Busy: true, Stopping: true},
-		"ActiveState=inactive Job=7":                                  {State: unitctl.UnitStarting, Busy: true, Stopping: true},
-		"ActiveState=activating SubState=auto-restart":                {State: unitctl.UnitStopped, Failed: true},
-		"ActiveState=failed":                                          {State: unitctl.UnitStopped, Failed: true},
-		"ActiveState=inactive LoadState=masked":                       {State: unitctl.UnitStopped},
-		"ActiveState=inactive LoadState=not-found CanReload=no":       {State: unitctl.UnitAbsent},
-		"ActiveState=maintenance InactiveExitTimestampMonotonic=-1":   {State: unitctl.UnitUnknown},
+	for text, want := range map[string]system.UnitStatus{
+		"ActiveState=active Job= InactiveExitTimestampMonotonic=1500": {State: system.UnitActive, Started: 1500 * time.Microsecond},
+		"ActiveState=active Job=7 CanReload=no":                       {State: system.UnitActive, Busy: true, CannotReload: true},
+		"ActiveState=active MainPID=7 NRestarts=33":                   {State: system.UnitActive, HasMainProcess: true, Restarts: 33},
+		"ActiveState=active SubState=exited MainPID=0":                {State: system.UnitActive, NoProcess: true},
+		"ActiveState=reloading":                                       {State: system.UnitActive, Busy: true},
+		"ActiveState=activating SubState=start":                       {State: system.UnitStarting, Busy: true},
+		"ActiveState=deactivating":                                    {State: system.UnitStarting, Busy: true, Stopping: true},
+		"ActiveState=inactive Job=7":                                  {State: system.UnitStarting, Busy: true, Stopping: true},
+		"ActiveState=activating SubState=auto-restart":                {State: system.UnitStopped, Failed: true},
+		"ActiveState=failed":                                          {State: system.UnitStopped, Failed: true},
+		"ActiveState=inactive LoadState=masked":                       {State: system.UnitStopped},
+		"ActiveState=inactive LoadState=not-found CanReload=no":       {State: system.UnitAbsent},
+		"ActiveState=maintenance InactiveExitTimestampMonotonic=-1":   {State: system.UnitUnknown},
 	} {
 		if got := parseStatus(strings.ReplaceAll(text, " ", "\n")); got != want {
 			t.Errorf("%s: %+v", text, got)
@@ -199,7 +199,7 @@ func TestShowSeveralUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := m.ShowUnits(ctx, "a.service", "c.service", "b.service")
-	if err != nil || list[0].State != unitctl.UnitActive || !list[0].CannotReload || list[1].State != unitctl.UnitAbsent || list[2].State != unitctl.UnitStopped {
+	if err != nil || list[0].State != system.UnitActive || !list[0].CannotReload || list[1].State != system.UnitAbsent || list[2].State != system.UnitStopped {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	if list[0].Started <= list[2].Started || s.CountRestarts("a.service") != 1 || s.CountRestarts("b.service") != 0 || s.CountReloads("b.service") != 1 {
@@ -214,7 +214,7 @@ func TestShowSeveralUnits(t *testing.T) {
 func newReload(at paths.Layout) func(ctx context.Context, unit string) error {
 	m := NewManager(at)
 	return func(ctx context.Context, unit string) error {
-		show := func() unitctl.UnitStatus {
+		show := func() system.UnitStatus {
 			list, _ := showUnits(ctx, m, unit) // if systemd does not answer, the reload reports why
 			return list[0]
 		}

@@ -13,8 +13,8 @@ import (
 	"rolekey/internal/filewatch"
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/internal/unitctl"
 	"rolekey/noded/internal/handshake"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 
 	// Manager is the interface to systemd. If it is nil, this machine's systemd is used, unless Reload
 	// is set: the Reloader then works without systemd.
-	Manager unitctl.UnitManager
+	Manager system.UnitManager
 
 	// AskTurn asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
 	// acts as if there were no master.
@@ -81,11 +81,11 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// noManager is a unitctl.UnitManager for use without systemd. It reads this machine's clock and boot ID,
+// noManager is a system.UnitManager for use without systemd. It reads this machine's clock and boot ID,
 // but its queries and restarts fail with ErrNoSystemd.
 type noManager struct{ systemctl }
 
-func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.UnitStatus, error) {
+func (noManager) ShowUnits(context.Context, ...string) ([]system.UnitStatus, error) {
 	return nil, ErrNoSystemd
 }
 
@@ -117,7 +117,7 @@ type unit struct {
 	record
 	name   string
 	held   int // number of Hold calls for this unit that have not been released
-	status unitctl.UnitStatus
+	status system.UnitStatus
 	seen   time.Duration // monotonic time at which status was requested from systemd
 	silent bool          // systemd is running, but the last status query failed
 	starts starts
@@ -150,7 +150,7 @@ func (r *Reloader) readClock() time.Duration {
 
 func (r *Reloader) ensureUnit(name string) *unit {
 	if r.units[name] == nil {
-		r.units[name] = &unit{name: name, status: unitctl.UnitStatus{State: unitctl.UnitUnknown}}
+		r.units[name] = &unit{name: name, status: system.UnitStatus{State: system.UnitUnknown}}
 	}
 	return r.units[name]
 }

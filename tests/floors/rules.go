@@ -47,8 +47,8 @@ var layers = map[string][]layer{
 		{
 			name: "machine",
 			packages: []string{
-				"noded/identity", "noded/rootkey", "noded/processes", "noded/sshd", "noded/sshprobe",
-				"noded/internal/proctable", "noded/internal/systemd",
+				"noded/identity", "noded/rootkey", "noded/system", "noded/sshd", "noded/sshprobe",
+				"noded/system", "noded/system",
 			},
 			why: "access to keys, processes and sshd does not depend on what it is used for",
 		},

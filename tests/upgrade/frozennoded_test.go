@@ -25,8 +25,8 @@ import (
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded"
 	"rolekey/noded/identity"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 )
 
@@ -143,7 +143,7 @@ func (f *frozen) startNoded(at paths.Layout, log *bytes.Buffer) (stop func()) {
 		Dial:       dial,
 		DialSSH:    dial,
 		Gossip:     host,
-		Processes:  processes.ProcDir(f.t.TempDir()),
+		Processes:  system.ProcDir(f.t.TempDir()),
 		ReloadUnit: func(context.Context, string) error { return nil },
 		Unwatched:  true,
 		SSH:        sshd.Overrides{AuthorizedKeys: at.In(authorizedKeys), KnownHosts: at.In("root/.ssh/known_hosts"), Home: at.RootHome(), SSHD: at.In("sshd")},

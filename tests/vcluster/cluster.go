@@ -20,7 +20,7 @@ import (
 	"rolekey/internal/testing/memnet"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/consensus"
-	"rolekey/noded/processes"
+	"rolekey/noded/system"
 )
 
 // Defaults of Options. Raft uses longer intervals than in production. In virtual time, messages
@@ -92,8 +92,8 @@ type Cluster struct {
 	logs  *logs
 	rand  *rand.Rand // for the goroutine of the test only
 
-	processes processes.ProcDir // empty, because no process of this machine belongs to a node
-	waiting   chan struct{}     // held during synctest.Wait, which allows one caller at a time
+	processes system.ProcDir // empty, because no process of this machine belongs to a node
+	waiting   chan struct{}  // held during synctest.Wait, which allows one caller at a time
 
 	recovery []byte // file with the private recovery key
 }
@@ -143,7 +143,7 @@ func Machines(t testing.TB, n int, o Options) *Cluster {
 	c.sshd = filepath.Join(c.dir, "sshd")
 	// noded only runs it to read its version.
 	c.must(os.WriteFile(c.sshd, []byte("#!/bin/sh\necho OpenSSH_9.9p1\n"), 0o755))
-	c.processes = processes.ProcDir(filepath.Join(c.dir, "proc"))
+	c.processes = system.ProcDir(filepath.Join(c.dir, "proc"))
 	c.must(os.Mkdir(string(c.processes), 0o755))
 	t.Cleanup(c.close)
 	for i := range n {

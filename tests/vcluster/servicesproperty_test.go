@@ -17,9 +17,9 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
-	"rolekey/internal/unitctl"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/noded/system"
 )
 
 // behaviour says when a simulated service reads its files.
@@ -164,7 +164,7 @@ func (d *deployment) watchFor(span time.Duration) {
 		all := []tlsFiles{d.readServer(d.servers[0]), d.readServer(d.servers[1]), readTLSFiles(d.client, "client")}
 		for i, n := range d.servers {
 			switch {
-			case n.Systemd.ReadState(meshUnit) == unitctl.UnitStopped:
+			case n.Systemd.ReadState(meshUnit) == system.UnitStopped:
 				d.t.Fatalf("the unit is down on %s", n.Short())
 			case slices.ContainsFunc(d.revoked, all[i].acceptsPeer):
 				d.t.Fatalf("%s accepts a revoked client", n.Short())

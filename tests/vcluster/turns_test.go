@@ -15,9 +15,9 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
-	"rolekey/internal/unitctl"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -87,7 +87,7 @@ func (q *quorum) changeFiles(secret string) {
 }
 
 func (q *quorum) listStarting() []*Node {
-	return slices.DeleteFunc(slices.Clone(q.members), func(n *Node) bool { return n.Systemd.ReadState(quorumUnit) != unitctl.UnitStarting })
+	return slices.DeleteFunc(slices.Clone(q.members), func(n *Node) bool { return n.Systemd.ReadState(quorumUnit) != system.UnitStarting })
 }
 
 // watch waits for something, and fails as soon as two nodes restart at once.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/task"
-	"rolekey/internal/unitctl"
+	"rolekey/noded/system"
 )
 
 // Unit configures the behavior of a simulated service.
@@ -31,7 +31,7 @@ type Unit struct {
 // DeathDelay is how long a service with DiesOnStart or DiesOnReload stays active before it dies.
 const DeathDelay = 200 * time.Millisecond
 
-// Systemd is an in-memory implementation of unitctl.UnitManager. The zero value behaves like a machine
+// Systemd is an in-memory implementation of system.UnitManager. The zero value behaves like a machine
 // without systemd until the first unit is installed. It is safe for concurrent use.
 type Systemd struct {
 	mu       sync.Mutex
@@ -56,17 +56,17 @@ type service struct {
 	crashesAfter      time.Duration // value of Unit.CrashesAfter at the last start
 }
 
-func (v *service) readStatus() unitctl.UnitStatus {
+func (v *service) readStatus() system.UnitStatus {
 	if v == nil {
-		return unitctl.UnitStatus{State: unitctl.UnitAbsent}
+		return system.UnitStatus{State: system.UnitAbsent}
 	}
 
-	s, now := unitctl.UnitStatus{State: unitctl.UnitActive, Started: v.started, Activated: v.started + v.StartTime, CannotReload: v.CannotReload}, time.Now()
+	s, now := system.UnitStatus{State: system.UnitActive, Started: v.started, Activated: v.started + v.StartTime, CannotReload: v.CannotReload}, time.Now()
 	switch {
 	case !v.ends.IsZero() && !now.Before(v.ends):
-		s.State, s.Failed, s.StartLimit = unitctl.UnitStopped, v.fails, v.exceedsLimit()
+		s.State, s.Failed, s.StartLimit = system.UnitStopped, v.fails, v.exceedsLimit()
 	case now.Before(v.ready):
-		s.State, s.Busy = unitctl.UnitStarting, true
+		s.State, s.Busy = system.UnitStarting, true
 	default:
 		s.Busy = now.Before(v.reloaded)
 		s.HasMainProcess, s.NoProcess = !v.NoProcess, v.NoProcess
@@ -154,7 +154,7 @@ func (s *Systemd) Reboot() {
 	defer s.lock()()
 	s.boots, s.booted, s.clock = s.boots+1, time.Now(), 0
 	for _, v := range s.services {
-		if v.started = 0; v.readStatus().State != unitctl.UnitStopped {
+		if v.started = 0; v.readStatus().State != system.UnitStopped {
 			s.startService(v)
 		}
 	}
@@ -168,7 +168,7 @@ func (s *Systemd) SetSilent(silent bool) {
 }
 
 // ReadState returns the state of a unit.
-func (s *Systemd) ReadState(name string) unitctl.UnitState {
+func (s *Systemd) ReadState(name string) system.UnitState {
 	defer s.lock()()
 	return s.services[name].readStatus().State
 }
@@ -194,15 +194,15 @@ func (s *Systemd) CountShows() int {
 func (s *Systemd) checkAnswers() error {
 	switch {
 	case s.services == nil:
-		return unitctl.ErrNoSystemd
+		return system.ErrNoSystemd
 	case s.silent:
 		return errors.New("systemd does not answer")
 	}
 	return nil
 }
 
-// ShowUnits implements unitctl.UnitManager.
-func (s *Systemd) ShowUnits(_ context.Context, units ...string) (list []unitctl.UnitStatus, err error) {
+// ShowUnits implements system.UnitManager.
+func (s *Systemd) ShowUnits(_ context.Context, units ...string) (list []system.UnitStatus, err error) {
 	defer s.lock()()
 	s.shows++
 	if err := s.checkAnswers(); err != nil {
@@ -214,14 +214,14 @@ func (s *Systemd) ShowUnits(_ context.Context, units ...string) (list []unitctl.
 	return list, nil
 }
 
-// ReloadUnit implements unitctl.UnitManager. As in systemd, if a start or reload is already in progress, it
+// ReloadUnit implements system.UnitManager. As in systemd, if a start or reload is already in progress, it
 // waits for that job instead of beginning a new reload.
 func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
-	return s.runJob(ctx, name, func(v *service, now unitctl.UnitStatus) (time.Time, error) {
+	return s.runJob(ctx, name, func(v *service, now system.UnitStatus) (time.Time, error) {
 		switch {
-		case now.State == unitctl.UnitStarting:
+		case now.State == system.UnitStarting:
 			return v.ready, nil
-		case now.State != unitctl.UnitActive || v.CannotReload || v.FailsReload:
+		case now.State != system.UnitActive || v.CannotReload || v.FailsReload:
 			return time.Time{}, errors.New("the reload of " + name + " has failed")
 		case now.Busy:
 			return v.reloaded, nil
@@ -240,18 +240,18 @@ func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
 	})
 }
 
-// ResetUnit implements unitctl.UnitManager.
+// ResetUnit implements system.UnitManager.
 func (s *Systemd) ResetUnit(ctx context.Context, name string) error {
-	return s.runJob(ctx, name, func(v *service, _ unitctl.UnitStatus) (time.Time, error) {
+	return s.runJob(ctx, name, func(v *service, _ system.UnitStatus) (time.Time, error) {
 		v.starts = 0
 		return time.Time{}, nil
 	})
 }
 
-// RestartUnit implements unitctl.UnitManager.
+// RestartUnit implements system.UnitManager.
 func (s *Systemd) RestartUnit(ctx context.Context, name string) error {
-	return s.runJob(ctx, name, func(v *service, now unitctl.UnitStatus) (time.Time, error) {
-		if now.State == unitctl.UnitStopped {
+	return s.runJob(ctx, name, func(v *service, now system.UnitStatus) (time.Time, error) {
+		if now.State == system.UnitStopped {
 			return time.Time{}, nil
 		}
 		v.restarts++
@@ -263,7 +263,7 @@ func (s *Systemd) RestartUnit(ctx context.Context, name string) error {
 // runJob simulates a systemd job on the named unit. The given callback starts the job and returns its
 // completion time, and runJob waits until that time. If ctx is done first, runJob returns but the job
 // continues.
-func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, unitctl.UnitStatus) (end time.Time, err error)) error {
+func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, system.UnitStatus) (end time.Time, err error)) error {
 	unlock := s.lock()
 	end, err := time.Time{}, errors.Join(context.Cause(ctx), s.checkAnswers())
 	if v := s.services[name]; err == nil && v == nil {
@@ -278,13 +278,13 @@ func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, 
 	return task.Pause(ctx, time.Until(end), nil)
 }
 
-// ReadBootID implements unitctl.UnitManager.
+// ReadBootID implements system.UnitManager.
 func (s *Systemd) ReadBootID() string {
 	defer s.lock()()
 	return "boot" + strconv.Itoa(s.boots)
 }
 
-// ReadMonotonic implements unitctl.UnitManager.
+// ReadMonotonic implements system.UnitManager.
 func (s *Systemd) ReadMonotonic() time.Duration {
 	defer s.lock()()
 	return s.advanceClock()

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
+	"rolekey/noded/system"
 	"rolekey/tests/kit"
 )
 
@@ -109,7 +109,7 @@ func TestOpenConnectionsAreDecided(t *testing.T) {
 			const from = "127.66.0.1"
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
 			check := func(when string, want int) {
-				found, err := processes.Proc.UndecidedLogins(processes.LoginFilter{
+				found, err := system.Proc.UndecidedLogins(system.LoginFilter{
 					From: []netip.Prefix{netip.MustParsePrefix(from + "/32")}, Local: []netip.Addr{d.Addr.Addr()},
 				})
 				if err != nil || len(found) != want {

@@ -1,0 +1,114 @@
+package system
+
+import (
+	"encoding/json"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Login is a journal entry in which sshd logged that it has authenticated a client.
+type Login struct {
+	PID       int           // PID of the sshd process that logged the entry
+	Monotonic time.Duration // when journald received the entry, on CLOCK_MONOTONIC
+	Time      time.Time     // when journald received the entry, as wall clock time
+	Account   string
+	From      netip.AddrPort // client's address; zero if the connection is not TCP
+	Method    string         // authentication method; the last one if sshd requires several
+
+	// Key is the SHA256 fingerprint of the client's key. It is empty if Method is not "publickey", or
+	// if sshd is configured with "FingerprintHash md5".
+	Key       string
+	Certified bool // true if the client presented Key in an SSH certificate
+}
+
+// entry is a line of "journalctl --output=json". journald sets the fields that start with an
+// underscore; the sender chooses the others.
+type entry struct {
+	Boot      string `json:"_BOOT_ID"`
+	UID       string `json:"_UID"`
+	PID       int    `json:"_PID,string"`
+	Exe       string `json:"_EXE"`
+	Transport string `json:"_TRANSPORT"`
+	Monotonic int64  `json:"__MONOTONIC_TIMESTAMP,string"` // in microseconds
+	Realtime  int64  `json:"__REALTIME_TIMESTAMP,string"`
+	Message   string `json:"MESSAGE"`
+	Session   string `json:"SESSION_ID"`
+	Leader    int    `json:"LEADER,string"`
+}
+
+// entryFields is the value for journalctl's --output-fields option. It lists the fields of the entry
+// struct that journalctl prints only on request.
+const entryFields = "_UID,_PID,_EXE,_TRANSPORT,MESSAGE,SESSION_ID,LEADER"
+
+// sshdPrograms are the names of the programs that log a successful SSH authentication. sshd-session
+// exists since OpenSSH 9.8.
+var sshdPrograms = []string{"sshd", "sshd-session"}
+
+// parseEntry decodes one line of journalctl's JSON output. ok is true if the entry belongs to the given
+// boot ID and was written by one of the given programs, running as root.
+func parseEntry(line []byte, boot string, programs []string) (e entry, ok bool) {
+	if json.Unmarshal(line, &e) != nil {
+		// Decoding also fails if a journal field is binary or has several values.
+		return entry{}, false
+	}
+	// The path ends in " (deleted)" if an upgrade has replaced the executable of a running process.
+	program := path.Base(strings.TrimSuffix(e.Exe, " (deleted)"))
+	return e, e.Boot == boot && e.UID == "0" && e.PID > 0 && slices.Contains(programs, program)
+}
+
+func (e entry) monotonic() time.Duration { return time.Duration(e.Monotonic) * time.Microsecond }
+
+// acceptedMessage matches the message that sshd logs for a successful login, and acceptedKey matches
+// the key description at the end of that message. Both patterns are anchored so that a client cannot
+// fake a match. A client can choose user names and certificate IDs. But neither ever starts a message,
+// and the ID comes after the fingerprint.
+var (
+	acceptedMessage = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
+	})
+	acceptedKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})($| ID )`)
+	})
+)
+
+// parseLogin decodes one line of journalctl's JSON output as a Login. It returns false unless the line
+// is sshd's message about a successful login during the given boot.
+func parseLogin(line []byte, boot string) (Login, bool) {
+	e, ok := parseEntry(line, boot, sshdPrograms)
+	m := acceptedMessage().FindStringSubmatch(e.Message)
+	if !ok || e.Transport != "syslog" || m == nil || isRelayed(e.Message) {
+		return Login{}, false
+	}
+	from, ok := parseLoggedEndpoint(m[3], m[4])
+	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
+	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
+		l.Key = key[1]
+		l.Certified = key[2] != ""
+	}
+	return l, ok
+}
+
+// isRelayed reports whether sshd's privileged monitor process logged message on behalf of its
+// unprivileged child.
+func isRelayed(message string) bool {
+	return strings.HasSuffix(message, " [preauth]") || strings.HasSuffix(message, " [postauth]")
+}
+
+// parseLoggedEndpoint parses a client's host and port as sshd prints them. It removes any IPv6 zone and IPv4
+// mapping, so that the result can be compared with the kernel's list of connections. The host "UNKNOWN"
+// (no TCP) yields the zero address and true.
+func parseLoggedEndpoint(host, port string) (netip.AddrPort, bool) {
+	if host == "UNKNOWN" {
+		return netip.AddrPort{}, true
+	}
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	at, err := netip.ParseAddrPort(host + ":" + port)
+	return netip.AddrPortFrom(at.Addr().WithZone("").Unmap(), at.Port()), err == nil
+}
