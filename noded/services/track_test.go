@@ -19,7 +19,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 	"rolekey/noded/units"
 	"rolekey/rpc"
 )
@@ -30,7 +30,7 @@ const dbUnit = "db.service"
 type host struct {
 	*node
 	t       *testing.T
-	systemd unitctltest.Systemd
+	systemd systemtest.Systemd
 	turns   atomic.Bool // the master gives them
 	urgent  atomic.Bool // the last request for one was
 }
@@ -40,7 +40,7 @@ func runHost(t *testing.T, g grants.Grant, test func(*world, *host)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		h := &host{node: newNode(t, w), t: t}
-		h.systemd.Install(dbUnit, unitctltest.Unit{})
+		h.systemd.Install(dbUnit, systemtest.Unit{})
 		h.systemd.Stop(dbUnit)
 		h.startDaemon()
 		defer func() { h.stop() }()
@@ -164,7 +164,7 @@ func TestUpgradeTouchesNoUnit(t *testing.T) {
 func TestStartDuringRollback(t *testing.T) {
 	for member, listed := range map[string]int{`,"tracked":true`: 0, "": 1} {
 		runHost(t, certGrant("db"), func(w *world, h *host) {
-			h.systemd.Install(dbUnit, unitctltest.Unit{CannotReload: true})
+			h.systemd.Install(dbUnit, systemtest.Unit{CannotReload: true})
 			h.changeWorld(w.revokeOther)
 			h.stop()
 			h.systemd.Start(dbUnit)

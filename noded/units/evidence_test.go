@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
 
@@ -41,7 +41,7 @@ func (n *node) checkCertificate(when string, confirmed bool, want rpc.UnopenedSt
 
 // runWatched runs a test with a unit that was seen to read its certificate at its start.
 func runWatched(t *testing.T, test func(*node)) {
-	runNode(t, unitctltest.Unit{}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{reloading}, func(n *node) {
 		n.killDaemon()
 		n.watched = n.t.TempDir()
 		n.startDaemon()
@@ -106,7 +106,7 @@ func TestOnlyRunningProcessConfirms(t *testing.T) {
 	for name, fault := range map[string]func(*node){
 		"stopped":    func(n *node) { n.systemd.Stop(app) },
 		"silent":     func(n *node) { n.systemd.SetSilent(true) },
-		"no process": func(n *node) { n.systemd.Install(app, unitctltest.Unit{NoProcess: true}) },
+		"no process": func(n *node) { n.systemd.Install(app, systemtest.Unit{NoProcess: true}) },
 		"release 0.4.0 has taken an open for a confirmation": func(n *node) {
 			n.killDaemon()
 			const stored = `{"boot":"boot0","grants":{"web":{"unit":"app.service","changed":30000000000,"parts":{"certificate":{"at_start":true}}}}}`

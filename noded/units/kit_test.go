@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
 
@@ -37,7 +37,7 @@ type answer struct {
 type node struct {
 	*Reloader
 	t       *testing.T
-	systemd unitctltest.Systemd
+	systemd systemtest.Systemd
 	dir     string
 	place   float64
 	step    atomic.Int64 // of the wall clock
@@ -52,7 +52,7 @@ type node struct {
 }
 
 // runNode runs a test on a node whose grants have no files yet, and whose master blocks restarts.
-func runNode(t *testing.T, u unitctltest.Unit, grants []Grant, test func(*node)) {
+func runNode(t *testing.T, u systemtest.Unit, grants []Grant, test func(*node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{t: t, dir: t.TempDir(), answer: blocked}

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
 
 var fails = outcome{listed: true, state: active}
 
 func TestRunningReloadIsPending(t *testing.T) {
-	runNode(t, unitctltest.Unit{ReloadTime: time.Minute}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{ReloadTime: time.Minute}, []Grant{reloading}, func(n *node) {
 		release, err := n.Hold(app)
 		if err != nil {
 			t.Fatal(err)
@@ -30,7 +30,7 @@ func TestRunningReloadIsPending(t *testing.T) {
 }
 
 func TestStartConfirms(t *testing.T) {
-	runNode(t, unitctltest.Unit{CannotReload: true, StartTime: time.Second}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{CannotReload: true, StartTime: time.Second}, []Grant{reloading}, func(n *node) {
 		for name, startUnit := range map[string]func(){
 			"by root":             func() { n.systemd.Start(app) },
 			"while noded is down": func() { n.killDaemon(); n.systemd.Start(app); n.startDaemon() },
@@ -53,7 +53,7 @@ func TestStartConfirms(t *testing.T) {
 
 func TestDeathAfterReload(t *testing.T) {
 	for _, kills := range []bool{false, true} {
-		runNode(t, unitctltest.Unit{DiesOnReload: true}, []Grant{reloading}, func(n *node) {
+		runNode(t, systemtest.Unit{DiesOnReload: true}, []Grant{reloading}, func(n *node) {
 			need(t, n.Reloader, app)
 			n.checkOutcome("the report does not wait", outcome{state: active, reloads: 1})
 			if kills {
@@ -76,7 +76,7 @@ func TestDeathAfterReload(t *testing.T) {
 
 // TestDeadUnitIsCounted: the count follows although nobody asks for a report.
 func TestDeadUnitIsCounted(t *testing.T) {
-	runNode(t, unitctltest.Unit{DiesOnReload: true}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{DiesOnReload: true}, []Grant{reloading}, func(n *node) {
 		need(t, n.Reloader, app)
 		if passTime(time.Minute); n.CountBehind() != 1 {
 			t.Errorf("%d units count after the death", n.CountBehind())
@@ -91,15 +91,15 @@ func TestDeadUnitIsCounted(t *testing.T) {
 func TestLaterEndIsNoDeath(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
-		end   func(*unitctltest.Systemd, string)
+		end   func(*systemtest.Systemd, string)
 		died  bool
 	}{
-		{2 * time.Second, (*unitctltest.Systemd).Stop, true},
-		{4 * time.Second, (*unitctltest.Systemd).Stop, false},
-		{8 * time.Second, (*unitctltest.Systemd).Crash, true},
-		{10 * time.Second, (*unitctltest.Systemd).Crash, false},
+		{2 * time.Second, (*systemtest.Systemd).Stop, true},
+		{4 * time.Second, (*systemtest.Systemd).Stop, false},
+		{8 * time.Second, (*systemtest.Systemd).Crash, true},
+		{10 * time.Second, (*systemtest.Systemd).Crash, false},
 	} {
-		runNode(t, unitctltest.Unit{}, []Grant{reloading}, func(n *node) {
+		runNode(t, systemtest.Unit{}, []Grant{reloading}, func(n *node) {
 			need(t, n.Reloader, app)
 			passTime(c.after)
 			c.end(&n.systemd, app)
@@ -121,7 +121,7 @@ func TestUnitIsNamedLater(t *testing.T) {
 		{reloading, false, outcome{state: active, reloads: 1}},
 		{reloading, true, outcome{state: active}},
 	} {
-		runNode(t, unitctltest.Unit{}, []Grant{{Name: c.grant.Name}}, func(n *node) {
+		runNode(t, systemtest.Unit{}, []Grant{{Name: c.grant.Name}}, func(n *node) {
 			if n.makeChange(Change{Grant: c.grant.Name, Content: true}); c.starts {
 				n.systemd.Start(app)
 			}
@@ -132,7 +132,7 @@ func TestUnitIsNamedLater(t *testing.T) {
 }
 
 func TestReportAsksOnce(t *testing.T) {
-	runNode(t, unitctltest.Unit{CannotReload: true}, []Grant{{Name: "plain"}}, func(n *node) {
+	runNode(t, systemtest.Unit{CannotReload: true}, []Grant{{Name: "plain"}}, func(n *node) {
 		if _, services := n.ReportUnits("--all"); len(services)+n.systemd.CountShows() > 0 {
 			t.Errorf("without units: %v", services)
 		}
@@ -145,7 +145,7 @@ func TestReportAsksOnce(t *testing.T) {
 }
 
 func TestSilentSystemd(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(granted)
 		n.systemd.SetSilent(true)
 		n.changeContent()
@@ -158,7 +158,7 @@ func TestSilentSystemd(t *testing.T) {
 
 // TestRollback: release 0.2.0 reads and writes units.json alone, and refuses unknown members.
 func TestRollback(t *testing.T) {
-	runNode(t, unitctltest.Unit{CannotReload: true}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{CannotReload: true}, []Grant{reloading}, func(n *node) {
 		need(t, n.Reloader, app)
 		n.killDaemon()
 		var released []struct {
@@ -186,7 +186,7 @@ func TestRollback(t *testing.T) {
 
 // TestRecordsAheadOfClock: no reload could ever begin after such a change.
 func TestRecordsAheadOfClock(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{reloading}, func(n *node) {
 		n.killDaemon()
 		for name, text := range map[string]string{
 			"units.json":        `[{"unit":"app.service"}]`,
@@ -196,7 +196,7 @@ func TestRecordsAheadOfClock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		n.systemd.Install(app, unitctltest.Unit{ReloadTime: time.Second})
+		n.systemd.Install(app, systemtest.Unit{ReloadTime: time.Second})
 		n.startDaemon()
 		passTime(time.Minute)
 		n.checkOutcome("after a minute", outcome{state: active, reloads: 1})

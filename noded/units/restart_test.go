@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 )
 
 func TestRestartNeedsTurn(t *testing.T) {
-	runNode(t, unitctltest.Unit{StartTime: 2 * time.Minute}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{StartTime: 2 * time.Minute}, []Grant{restarting}, func(n *node) {
 		n.changeContent()
 		since := n.State()[0].Since
 		passTime(10 * time.Second)
@@ -38,7 +38,7 @@ func TestRestartNeedsTurn(t *testing.T) {
 }
 
 func TestG10StoppedUnitStaysStopped(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting, reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting, reloading}, func(n *node) {
 		n.setAnswer(granted)
 		n.systemd.Stop(app)
 		n.changeContent()
@@ -53,7 +53,7 @@ func TestG10StoppedUnitStaysStopped(t *testing.T) {
 
 // TestLateTurn: the master passes the turn on as soon as a report does not list the unit.
 func TestLateTurn(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(answer{reply: granted.reply, delay: 3 * time.Second})
 		n.changeContent()
 		n.setAnswer(blocked)
@@ -66,7 +66,7 @@ func TestLateTurn(t *testing.T) {
 }
 
 func TestChangeDuringStart(t *testing.T) {
-	runNode(t, unitctltest.Unit{StartTime: 10 * time.Second}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{StartTime: 10 * time.Second}, []Grant{restarting}, func(n *node) {
 		n.systemd.Start(app)
 		n.changeContent()
 		passTime(time.Minute)
@@ -83,7 +83,7 @@ func TestChangeDuringStart(t *testing.T) {
 }
 
 func TestDeathAfterRestart(t *testing.T) {
-	runNode(t, unitctltest.Unit{DiesOnStart: true}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{DiesOnStart: true}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(granted)
 		n.changeContent()
 		n.checkOutcome("while it is still active", outcome{listed: true, pending: true, restart: true, state: active, restarts: 1})
@@ -99,7 +99,7 @@ func TestG7RestartSurvivesKill(t *testing.T) {
 		"while it waits":          (*node).changeContent,
 	} {
 		t.Run(name, func(t *testing.T) {
-			runNode(t, unitctltest.Unit{StartTime: 10 * time.Second}, []Grant{restarting}, func(n *node) {
+			runNode(t, systemtest.Unit{StartTime: 10 * time.Second}, []Grant{restarting}, func(n *node) {
 				prepare(n)
 				before := n.State()
 				n.killDaemon()
@@ -122,7 +122,7 @@ func TestG7RestartSurvivesKill(t *testing.T) {
 }
 
 func TestLostRecords(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.changeContent()
 		n.killDaemon()
 		if err := os.WriteFile(n.dir+"/units-loaded.json", []byte("{"), 0o600); err != nil {
@@ -140,7 +140,7 @@ func addFiles(g Grant) Grant {
 }
 
 func TestStaleCRL(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		listStale := func() []string {
 			_, services := n.ReportUnits()
 			return services[0].StaleCRL
@@ -174,7 +174,7 @@ func (n *node) asksUrgently() bool {
 }
 
 func TestUrgent(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.changeContent()
 		n.renewCertificate(11 * time.Hour)
 		n.renewCertificate(100 * time.Hour)
@@ -206,7 +206,7 @@ func TestRestartWithoutMaster(t *testing.T) {
 		place      float64
 		left, wait time.Duration
 	}{{0, 6 * time.Hour, time.Hour}, {1, 6 * time.Hour, 5 * time.Hour}, {0, 0, 30 * time.Second}, {1, 0, time.Minute}} {
-		runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+		runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 			n.place = c.place
 			n.setAnswer(noMaster)
 			n.renewCertificate(c.left)
@@ -220,7 +220,7 @@ func TestRestartWithoutMaster(t *testing.T) {
 
 func TestNoRestartIntoMissingFiles(t *testing.T) {
 	other := Grant{Name: "client", Unit: app, Restart: true}
-	runNode(t, unitctltest.Unit{}, []Grant{restarting, other}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting, other}, func(n *node) {
 		n.makeChange(Change{Grant: other.Name, Content: true})
 		n.renewCertificate(time.Minute)
 		n.TrackGrants(addFiles(restarting))
@@ -244,12 +244,12 @@ func TestNoRestartIntoMissingFiles(t *testing.T) {
 }
 
 func TestReloadAndRestart(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting, reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting, reloading}, func(n *node) {
 		n.setAnswer(answer{reply: blocked.reply, delay: 5 * time.Second})
 		n.changeContent()
 		need(t, n.Reloader, app)
 		n.checkOutcome("the reload waits for no turn", outcome{listed: true, pending: true, restart: true, state: active, reloads: 1})
-		n.systemd.Install(app, unitctltest.Unit{FailsReload: true})
+		n.systemd.Install(app, systemtest.Unit{FailsReload: true})
 		need(t, n.Reloader, app)
 		n.checkOutcome("the reload fails", outcome{listed: true, state: active, reloads: 1})
 		n.setAnswer(granted)
@@ -259,7 +259,7 @@ func TestReloadAndRestart(t *testing.T) {
 }
 
 func TestPauseRestarts(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(granted)
 		resume := n.PauseRestarts()
 		n.changeContent()

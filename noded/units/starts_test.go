@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/noded/internal/handshake"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
 
@@ -23,7 +23,7 @@ func (n *node) checkFailure(when string, want rpc.ServiceFailure) {
 
 func TestFailingStarts(t *testing.T) {
 	for _, lasts := range []time.Duration{3 * time.Second, 8 * time.Second, 29 * time.Second} {
-		runNode(t, unitctltest.Unit{CrashesAfter: lasts}, []Grant{restarting}, func(n *node) {
+		runNode(t, systemtest.Unit{CrashesAfter: lasts}, []Grant{restarting}, func(n *node) {
 			n.setAnswer(granted)
 			n.changeContent()
 			passTime(lasts)
@@ -42,7 +42,7 @@ func TestFailingStarts(t *testing.T) {
 			n.systemd.Reboot()
 			n.startDaemon()
 			n.checkFailure("after a reboot", rpc.FailureStarts)
-			n.systemd.Install(app, unitctltest.Unit{})
+			n.systemd.Install(app, systemtest.Unit{})
 			n.changeContent()
 			n.step.Store(int64(time.Hour))
 			passTime(29 * time.Second)
@@ -54,7 +54,7 @@ func TestFailingStarts(t *testing.T) {
 }
 
 func TestRareCrashIsNoFailure(t *testing.T) {
-	runNode(t, unitctltest.Unit{CrashesAfter: time.Minute}, []Grant{reloading}, func(n *node) {
+	runNode(t, systemtest.Unit{CrashesAfter: time.Minute}, []Grant{reloading}, func(n *node) {
 		n.systemd.Start(app)
 		for range 20 {
 			passTime(11 * time.Second)
@@ -64,7 +64,7 @@ func TestRareCrashIsNoFailure(t *testing.T) {
 }
 
 func TestTurnNeedsLastingStart(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(granted)
 		n.changeContent()
 		passTime(5 * time.Second)
@@ -82,7 +82,7 @@ func TestTurnNeedsLastingStart(t *testing.T) {
 }
 
 func TestChangeDuringTurnIsAnotherRestart(t *testing.T) {
-	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(granted)
 		n.changeContent()
 		since := n.State()[0].Since
@@ -116,7 +116,7 @@ func TestTurnFailsWithoutAnswer(t *testing.T) {
 		"the port hangs":    func(n *node) { n.portDelay.Store(int64(time.Hour)) },
 		"systemd is silent": func(n *node) { n.systemd.SetSilent(true) },
 	} {
-		runNode(t, unitctltest.Unit{}, []Grant{checked}, func(n *node) {
+		runNode(t, systemtest.Unit{}, []Grant{checked}, func(n *node) {
 			n.setAnswer(granted)
 			n.changeContent()
 			fault(n)

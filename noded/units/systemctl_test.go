@@ -12,8 +12,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/noded/system"
+	"rolekey/noded/system/systemtest"
 )
 
 // machine makes a root with a systemctl. The script sees its own folder as $here.
@@ -190,10 +190,10 @@ func TestParseStatus(t *testing.T) {
 
 // TestShowSeveralUnits runs the commands against the systemctl of tests with real processes.
 func TestShowSeveralUnits(t *testing.T) {
-	s := unitctltest.Script{Root: t.TempDir()}
+	s := systemtest.Script{Root: t.TempDir()}
 	m, ctx := NewManager(paths.Layout{Root: s.Root}), t.Context()
 	if err := errors.Join(
-		s.Install("a.service", unitctltest.Unit{CannotReload: true}), s.Install("b.service", unitctltest.Unit{DiesOnReload: true}),
+		s.Install("a.service", systemtest.Unit{CannotReload: true}), s.Install("b.service", systemtest.Unit{DiesOnReload: true}),
 		m.RestartUnit(ctx, "a.service"), m.ReloadUnit(ctx, "b.service"), m.RestartUnit(ctx, "b.service"),
 	); err != nil {
 		t.Fatal(err)

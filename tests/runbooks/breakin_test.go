@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/unitctltest"
+	"rolekey/noded/system/systemtest"
 	"rolekey/tests/kit"
 )
 
@@ -100,8 +100,8 @@ func (in *breakIn) shutOut(from string) {
 		in.T.Fatalf("the runbook %q does not lead to the one after a break-in", from)
 	}
 	in.moved = append(in.moved, "revoke ID", "revoke "+in.listTokens()[0], "~/.ssh", "~/.ssh", "~/", in.home+"/", "$HOME/", in.home+"/")
-	systemd := unitctltest.Script{Root: in.FindNode("node4").Root}
-	in.Check(systemd.Install(database, unitctltest.Unit{CannotReload: true}))
+	systemd := systemtest.Script{Root: in.FindNode("node4").Root}
+	in.Check(systemd.Install(database, systemtest.Unit{CannotReload: true}))
 	in.moved = append(in.moved, "systemctl ", "$ROLEKEY_ROOT/usr/bin/systemctl ")
 	in.follow("after a break-in", pause{"systemctl try-restart", in.checkServiceRoot})
 	if n := systemd.CountRestarts(database); n != 1 {

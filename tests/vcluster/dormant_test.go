@@ -16,10 +16,10 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 	"rolekey/pki/services"
 )
 
@@ -106,7 +106,7 @@ func TestNarrowedCertificateAwaitsItsService(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-				m := newMesh(c, narrow+test.unit+wide, unitctltest.Unit{})
+				m := newMesh(c, narrow+test.unit+wide, systemtest.Unit{})
 				old, err := certificates(c.Node(3).given("web", grants.CertFile))
 				c.must(err)
 				findEntry := func() int {
@@ -138,7 +138,7 @@ func TestNarrowedCertificateAwaitsItsService(t *testing.T) {
 func TestNarrowedCertificateAwaitsStoppedNoded(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m, away := newMesh(c, meshRestarted, unitctltest.Unit{}), c.Node(4)
+		m, away := newMesh(c, meshRestarted, systemtest.Unit{}), c.Node(4)
 		old, err := certificates(away.given("web", grants.CertFile))
 		c.must(err)
 

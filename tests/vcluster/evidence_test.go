@@ -12,8 +12,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/noded/system/systemtest"
 	"rolekey/tests/internal/agreement"
 )
 
@@ -38,8 +38,8 @@ func (m *mesh) describeWeb(n *Node) string {
 func TestRotationWaitsForIgnoredReload(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m, deaf := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
-		m.install(deaf, unitctltest.Unit{Reload: func() {}})
+		m, deaf := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(4)
+		m.install(deaf, systemtest.Unit{Reload: func() {}})
 		_, waiting := m.renewAuthorities()
 		m.wantText(waiting, "mesh.service on node4", "reads ca.pem when it starts", "restart instead of reload", "--step")
 		c.WantAgreement(agreement.Failure{Code: "service-problem", Text: "mesh.service on node4"})
@@ -61,10 +61,10 @@ func TestRotationWaitsForIgnoredReload(t *testing.T) {
 func TestRotationNamesIdleUnit(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m, idle := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(3)
+		m, idle := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(3)
 		m.giveUp(idle)
 		c.Pass(2 * time.Second)
-		idle.Systemd.Install(meshUnit, unitctltest.Unit{})
+		idle.Systemd.Install(meshUnit, systemtest.Unit{})
 		idle.Systemd.Start(meshUnit)
 		log, _ := m.renewAuthorities()
 		m.wantText(log, "unconfirmed", "mesh.service on node3")
@@ -93,7 +93,7 @@ func (c *Cluster) awaitServiceCounts(want grants.ServiceCounts) (status wire.Sta
 func TestUnconfirmedUnitsAreNamedEverywhere(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m, stopped := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(3)
+		m, stopped := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(3)
 		c.Pass(10 * time.Second) // or it would have died of its reload
 		m.giveUp(stopped)
 		stopped.Systemd.Stop(meshUnit)
@@ -132,7 +132,7 @@ func TestUnconfirmedUnitsAreNamedEverywhere(t *testing.T) {
 func TestFormerCandidateGetsItsTurns(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m, only := newMesh(c, meshRestarted, unitctltest.Unit{StartTime: 2 * time.Second}), c.other()
+		m, only := newMesh(c, meshRestarted, systemtest.Unit{StartTime: 2 * time.Second}), c.other()
 		for _, n := range c.Nodes {
 			if n != only {
 				n.Systemd.Stop(meshUnit)
@@ -151,7 +151,7 @@ func TestFormerCandidateGetsItsTurns(t *testing.T) {
 func TestLeftBehindIsNamedAsCutOff(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m, lost := newMesh(c, meshReloaded, unitctltest.Unit{}), c.other()
+		m, lost := newMesh(c, meshReloaded, systemtest.Unit{}), c.other()
 		m.install(lost, failingReload)
 		m.giveUp(m.demoteOne())
 		m.awaitFinished()

@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 )
 
 // TestKnownSecretOfUnitWithoutProcess: the unit is active without a process, like wg-quick@, and an
@@ -21,7 +21,7 @@ func TestKnownSecretOfUnitWithoutProcess(t *testing.T) {
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		suspect, peer := c.other(), c.Node(4)
 		for _, n := range []*Node{suspect, peer} {
-			n.Systemd.Install(quorumUnit, unitctltest.Unit{CannotReload: true, NoProcess: true})
+			n.Systemd.Install(quorumUnit, systemtest.Unit{CannotReload: true, NoProcess: true})
 			c.change(state.KindNodeChange, state.NodeChange{Node: n.ID, AddTags: []string{"vpn"}})
 		}
 		c.setSecret("first")
@@ -46,7 +46,7 @@ func TestKnownSecretOfUnitWithoutProcess(t *testing.T) {
 func TestStaleCRLWhileNodedIsDown(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
-		newMesh(c, meshReloaded, unitctltest.Unit{ReloadTime: 3 * time.Second})
+		newMesh(c, meshReloaded, systemtest.Unit{ReloadTime: 3 * time.Second})
 		client, server := c.Node(4), c.Node(5)
 		revoke := func() {
 			c.change(state.KindNodeChange, state.NodeChange{Node: client.ID, AddTags: []string{"db"}})

@@ -10,9 +10,9 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 	"rolekey/tests/internal/agreement"
 )
 
@@ -35,7 +35,7 @@ func TestStatusShowsFaultsOfGrants(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
 		c.offer()
-		c.Node(2).Systemd.Install(meshUnit, unitctltest.Unit{}) // A node without any unit has no systemd.
+		c.Node(2).Systemd.Install(meshUnit, systemtest.Unit{}) // A node without any unit has no systemd.
 		for _, row := range []struct{ grant, text string }{
 			{"secret = 'unset'", "grant extra has no value"},
 			{"secret = 'token'\ngroup = 'no-such-group'", "files of grant extra"},
@@ -95,7 +95,7 @@ func TestReloadsFailAfterRevocation(t *testing.T) {
 			c.change(state.KindNodeChange, state.NodeChange{Node: n.ID, AddTags: []string{"web"}})
 		}
 		const tagged = "[authority.services]\n[grant.web]\nto = ['tag:web']\ncertificate = 'services'\nreload = 'mesh.service'\n"
-		m, loser, typo := newMesh(c, tagged, unitctltest.Unit{}), c.Node(2), c.Node(3)
+		m, loser, typo := newMesh(c, tagged, systemtest.Unit{}), c.Node(2), c.Node(3)
 		m.install(loser, failingReload)
 		m.install(typo, failingReload)
 

@@ -10,10 +10,10 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 )
 
 // TestRenameCausesOnlyNotices: the certificate with the old name is revoked after the unit's restart. No
@@ -21,7 +21,7 @@ import (
 func TestRenameCausesOnlyNotices(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m, n := newMesh(c, meshRestarted, unitctltest.Unit{}), c.Node(3)
+		m, n := newMesh(c, meshRestarted, systemtest.Unit{}), c.Node(3)
 		old, err := certificates(n.given("web", grants.CertFile))
 		c.must(err)
 

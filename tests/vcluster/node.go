@@ -23,10 +23,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/memnet"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd"
 	"rolekey/noded"
 	"rolekey/noded/sshd"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
 
@@ -51,7 +51,7 @@ type Node struct {
 	clock *machineClocks
 
 	// Systemd has the node's services. The node has no systemd until the first one is installed.
-	Systemd unitctltest.Systemd
+	Systemd systemtest.Systemd
 
 	c      *Cluster
 	socks  *sockets

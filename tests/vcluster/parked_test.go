@@ -21,13 +21,13 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -241,7 +241,7 @@ func TestParkedMasterKeepsClusterRunning(t *testing.T) {
 	Run(t, 4, Options{Pool: 3, Lease: time.Minute}, func(t *testing.T, c *Cluster) {
 		p, holder := newCrowd(c, "alice", "bob", "carol"), c.Node(4)
 		p.change(roles.AdminRequest{Name: "carol", Until: new(time.Now().Add(20 * time.Minute))})
-		m := newMesh(c, "[authority.services]\n[grant.web]\nto = ['all']\ncertificate = 'services'\nlifetime = '1h'\nrestart = 'mesh.service'\n", unitctltest.Unit{})
+		m := newMesh(c, "[authority.services]\n[grant.web]\nto = ['all']\ncertificate = 'services'\nlifetime = '1h'\nrestart = 'mesh.service'\n", systemtest.Unit{})
 
 		var job int64
 		holder.holdLevel()

@@ -9,17 +9,17 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 )
 
-var failingReload = unitctltest.Unit{FailsReload: true}
+var failingReload = systemtest.Unit{FailsReload: true}
 
 // TestRotationIsQuick: services that follow at once are through all phases in seconds.
 func TestRotationIsQuick(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshReloaded, unitctltest.Unit{})
+		m := newMesh(c, meshReloaded, systemtest.Unit{})
 		if j := c.Must(Candidate(c.other(), false)); len(j.Unreachable) > 0 {
 			t.Errorf("the demotion is not complete: %+v", j.Unreachable)
 		}
@@ -32,12 +32,12 @@ func TestRotationIsQuick(t *testing.T) {
 func TestRotationWaitsForUnitThatCannotReload(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
-		m, stuck, db := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5), c.Node(1)
+		m, stuck, db := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(5), c.Node(1)
 		c.change(state.KindNodeChange, state.NodeChange{Node: db.ID, AddTags: []string{"db"}})
 		c.Await(Limit, func() error { return db.has("db", true) })
 		stolen, err := certificates(db.given("db", "cert.pem"))
 		c.must(err)
-		m.install(stuck, unitctltest.Unit{CannotReload: true})
+		m.install(stuck, systemtest.Unit{CannotReload: true})
 		m.giveUp(c.other())
 		c.Must(Offline(c.other(), true))
 		m.wantWaiting(grants.PhaseTrust, 15*time.Second)
@@ -66,7 +66,7 @@ func TestRotationWaitsForStoppedNoded(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, returns := range []bool{true, false} {
 		Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
-			m, away := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5)
+			m, away := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(5)
 			away.Stop()
 			m.demoteOne()
 			m.wantWaiting(grants.PhaseTrust, 70*time.Second)
@@ -86,7 +86,7 @@ func TestRotationWaitsForStoppedNoded(t *testing.T) {
 func TestRotationAwaitsSlowReloads(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshReloaded, unitctltest.Unit{ReloadTime: 4 * time.Second})
+		m := newMesh(c, meshReloaded, systemtest.Unit{ReloadTime: 4 * time.Second})
 		if _, waiting := m.renewAuthorities(); waiting != "" {
 			t.Error(waiting)
 		}
@@ -98,7 +98,7 @@ func TestRotationAwaitsSlowReloads(t *testing.T) {
 func TestRotationAwaitsTurns(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshRestarted, unitctltest.Unit{StartTime: time.Second})
+		m := newMesh(c, meshRestarted, systemtest.Unit{StartTime: time.Second})
 		if _, waiting := m.renewAuthorities(); waiting != "" {
 			t.Error(waiting)
 		}
@@ -111,7 +111,7 @@ func TestRotationAwaitsTurns(t *testing.T) {
 func TestRotationWithRestarts(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshRestarted, unitctltest.Unit{CannotReload: true, StartTime: time.Second})
+		m := newMesh(c, meshRestarted, systemtest.Unit{CannotReload: true, StartTime: time.Second})
 		m.demoteOne()
 		m.watch(5*Limit, m.checkFinished) // twelve turns of 11 seconds
 	})
@@ -121,7 +121,7 @@ func TestRotationWithRestarts(t *testing.T) {
 func TestRotationAwaitsFormerCandidateForAMinute(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m, lost := newMesh(c, meshReloaded, unitctltest.Unit{}), c.other()
+		m, lost := newMesh(c, meshReloaded, systemtest.Unit{}), c.other()
 		m.install(lost, failingReload)
 		m.demoteOne()
 		began := c.Now()
@@ -136,7 +136,7 @@ func TestRotationAwaitsFormerCandidateForAMinute(t *testing.T) {
 func TestRotationContinuesUnderEachMaster(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
-		m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5)
+		m, stuck := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(5)
 		m.install(stuck, failingReload)
 		m.demoteOne()
 		for _, phase := range []grants.Phase{grants.PhaseTrust, grants.PhaseIssue, grants.PhaseDrop} {
@@ -158,7 +158,7 @@ func TestRotationAfterSecondDemotion(t *testing.T) {
 		t.Run(string(phases[at]), func(t *testing.T) {
 			suite.KeepInCI(t, phases[at] == grants.PhaseIssue)
 			Run(t, 6, Options{}, func(t *testing.T, c *Cluster) {
-				m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(6)
+				m, stuck := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(6)
 				c.Must(Candidate(c.Node(4), true))
 				c.Must(Candidate(c.Node(5), true))
 				m.install(stuck, failingReload)
@@ -174,7 +174,7 @@ func TestRotationAfterSecondDemotion(t *testing.T) {
 				if now := c.serviceRoots(); len(now) != roots || slices.Contains(known, now[len(now)-1]) {
 					t.Errorf("%d roots, want %d, of which the last is unknown", len(now), roots)
 				}
-				m.install(stuck, unitctltest.Unit{})
+				m.install(stuck, systemtest.Unit{})
 				m.awaitFinished()
 				c.must(c.none(known, c.serviceRoots))
 			})
@@ -186,7 +186,7 @@ func TestRotationAfterSecondDemotion(t *testing.T) {
 func TestRotationWithoutUnitsTakesSteps(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
+		m := newMesh(c, meshWithoutUnit, systemtest.Unit{})
 		m.demoteOne()
 		m.takeAllSteps()
 	})
@@ -219,7 +219,7 @@ func (m *mesh) takeAllSteps() {
 func TestRotationTakesCommandAsConfirmation(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
+		m := newMesh(c, meshWithoutUnit, systemtest.Unit{})
 		m.members = nil
 		c.Node(4).Stop()
 		log, waiting := m.renewAuthorities()
@@ -239,7 +239,7 @@ func TestRotationTakesCommandAsConfirmation(t *testing.T) {
 func TestRotationOfManualAuthority(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m, stuck := newMesh(c, meshManual, unitctltest.Unit{}), c.Node(4)
+		m, stuck := newMesh(c, meshManual, systemtest.Unit{}), c.Node(4)
 		m.install(stuck, failingReload)
 		m.renewAuthorities()
 		_, waiting := m.renewAuthorities("step")
@@ -261,7 +261,7 @@ func TestRotationOfManualAuthority(t *testing.T) {
 func TestRotationNowNamesWhoIsCutOff(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m, away := newMesh(c, meshManual, unitctltest.Unit{}), c.Node(4)
+		m, away := newMesh(c, meshManual, systemtest.Unit{}), c.Node(4)
 		away.Stop()
 		m.renewAuthorities()
 		known := c.serviceRoots()
@@ -282,7 +282,7 @@ func TestRotationEndsBeforeRootExpires(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		const left = 80 * time.Second
-		m := newMeshSince(c, meshManual, unitctltest.Unit{}, time.Now().Add(left-grants.LifetimeCA))
+		m := newMeshSince(c, meshManual, systemtest.Unit{}, time.Now().Add(left-grants.LifetimeCA))
 		ends := c.Now() + left
 		m.wantWaiting(grants.PhaseTrust, left/4)
 		m.watch(left/2, func() error { return m.checkPhase(grants.PhaseIssue) })

@@ -12,9 +12,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 	"rolekey/pki/services"
 	"rolekey/rpc"
 )
@@ -45,12 +45,12 @@ type mesh struct {
 
 type meshFiles struct{ roots, certs []*x509.Certificate }
 
-func newMesh(c *Cluster, text string, unit unitctltest.Unit) *mesh {
+func newMesh(c *Cluster, text string, unit systemtest.Unit) *mesh {
 	return newMeshSince(c, text, unit, time.Now())
 }
 
 // newMeshSince deploys the service with a root that was made at the given time.
-func newMeshSince(c *Cluster, text string, unit unitctltest.Unit, made time.Time) *mesh {
+func newMeshSince(c *Cluster, text string, unit systemtest.Unit, made time.Time) *mesh {
 	c.t.Helper()
 	m := &mesh{Cluster: c, members: slices.Clone(c.Up()), loaded: map[*Node]meshFiles{}}
 	for _, n := range m.members {
@@ -80,7 +80,7 @@ func newMeshSince(c *Cluster, text string, unit unitctltest.Unit, made time.Time
 }
 
 // install sets how the service behaves on a node.
-func (m *mesh) install(n *Node, unit unitctltest.Unit) {
+func (m *mesh) install(n *Node, unit systemtest.Unit) {
 	unit.Load = func() {
 		roots, _ := certificates(n.given("web", "ca.pem")) // without files, checkHandshakes fails
 		certs, _ := certificates(n.given("web", "cert.pem"))

@@ -12,9 +12,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/noded/system/systemtest"
 )
 
 // restoreAfter restores a backup from before some changes on a new machine. The three candidates
@@ -27,7 +27,7 @@ func (m *mesh) restoreAfter(id age.Identity, changes func()) {
 	lost := m.Nodes[:3]
 	m.giveUp(lost...)
 	m.wantText(strings.Join(m.restoreOnFresh(id, backup, true).Revived.CAWarnings, "\n"), "--new-service-authorities --now")
-	m.install(m.Nodes[len(m.Nodes)-1], unitctltest.Unit{})
+	m.install(m.Nodes[len(m.Nodes)-1], systemtest.Unit{})
 	for _, n := range lost {
 		m.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true), Force: true})
 	}
@@ -38,7 +38,7 @@ func (m *mesh) restoreAfter(id age.Identity, changes func()) {
 func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
-		m, n4, n5 := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4), c.Node(5)
+		m, n4, n5 := newMesh(c, meshReloaded, systemtest.Unit{}), c.Node(4), c.Node(5)
 		var refusesStolen func() error
 		m.restoreAfter(id, func() {
 			c.change(state.KindNodeChange, state.NodeChange{Node: n5.ID, AddTags: []string{"db"}})
@@ -55,7 +55,7 @@ func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
 		if roots, err := certificates(n4.given("web", "ca.pem")); err != nil || len(roots) != 2 {
 			t.Fatalf("node 4 has %d roots: %v", len(roots), err)
 		}
-		m.install(n5, unitctltest.Unit{})
+		m.install(n5, systemtest.Unit{})
 		m.watch(3*Limit, func() error {
 			c.must(refusesStolen())
 			return m.checkFinished()
@@ -68,7 +68,7 @@ func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
 func TestRotationAfterRestoreWithoutKeysWaitsForRoot(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
-		m := newMesh(c, meshReloaded, unitctltest.Unit{})
+		m := newMesh(c, meshReloaded, systemtest.Unit{})
 		m.restoreAfter(id, func() { m.renewAuthorities() })
 		m.watch(Limit, func() error {
 			if waiting := m.describeWaiting(); !strings.Contains(waiting, "Root continues it with: gnt-cluster renew-crypto --new-service-authorities --now") {

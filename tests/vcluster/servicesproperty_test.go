@@ -16,10 +16,10 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system"
+	"rolekey/noded/system/systemtest"
 )
 
 // behaviour says when a simulated service reads its files.
@@ -112,8 +112,8 @@ func deployService(c *Cluster, b behaviour, dice *rand.Rand) *deployment {
 	return d
 }
 
-func (d *deployment) describeUnit(n *Node) unitctltest.Unit {
-	u := unitctltest.Unit{Load: func() {
+func (d *deployment) describeUnit(n *Node) systemtest.Unit {
+	u := systemtest.Unit{Load: func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.loaded[n] = readTLSFiles(n, "server")

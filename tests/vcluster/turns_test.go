@@ -14,10 +14,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -53,7 +53,7 @@ type quorum struct {
 func newQuorum(c *Cluster, startTime time.Duration, members ...*Node) *quorum {
 	q := &quorum{c, members, map[*Node]int{}}
 	for _, n := range members {
-		n.Systemd.Install(quorumUnit, unitctltest.Unit{CannotReload: true, StartTime: startTime})
+		n.Systemd.Install(quorumUnit, systemtest.Unit{CannotReload: true, StartTime: startTime})
 		n.Systemd.Stop(quorumUnit)
 		c.change(state.KindNodeChange, state.NodeChange{Node: n.ID, AddTags: []string{"etcd"}})
 	}
@@ -250,7 +250,7 @@ func TestFatalFilesStopOneNode(t *testing.T) {
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		q := newQuorum(c, time.Second, c.Nodes...)
 		for _, n := range c.Nodes {
-			n.Systemd.Install(quorumUnit, unitctltest.Unit{StartTime: time.Second, DiesOnStart: true})
+			n.Systemd.Install(quorumUnit, systemtest.Unit{StartTime: time.Second, DiesOnStart: true})
 		}
 		q.changeFiles("fatal")
 		holder, others := q.awaitHolder()

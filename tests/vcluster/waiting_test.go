@@ -11,10 +11,10 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/statuspage"
+	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -41,7 +41,7 @@ type waiter struct {
 
 func newWaiter(c *Cluster) *waiter {
 	w := &waiter{&ward{crowd: &crowd{Cluster: c}}, c.Nodes[len(c.Nodes)-1]}
-	w.server.Systemd.Install("web.service", unitctltest.Unit{})
+	w.server.Systemd.Install("web.service", systemtest.Unit{})
 	c.change(state.KindNodeChange, state.NodeChange{Node: w.server.ID, AddTags: []string{"db"}})
 	var plan wire.GrantsPlan
 	w.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: waitingGrants}, &plan)

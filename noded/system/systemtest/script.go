@@ -1,4 +1,4 @@
-package unitctltest
+package systemtest
 
 import (
 	"errors"

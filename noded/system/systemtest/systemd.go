@@ -1,6 +1,6 @@
-// Package unitctltest simulates systemd for tests. Systemd is an in-process fake, which also works in
+// Package systemtest simulates systemd for tests. Systemd is an in-process fake, which also works in
 // virtual time. Script is a fake systemctl for a noded that runs as a separate process.
-package unitctltest
+package systemtest
 
 import (
 	"context"
