@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/handshake"
+	"rolekey/noded/units"
 	"rolekey/rpc"
 )
 
@@ -44,10 +44,10 @@ func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 			return nil
 		}
 
-		var result handshake.ProbeResult
+		var result units.ProbeResult
 		port, err := locateCheck(&k.List, i)
 		if err == nil {
-			result, err = handshake.ProbeServer(ctx, port)
+			result, err = units.ProbeServer(ctx, port)
 		}
 		if err != nil {
 			r.Grants[n].Unchecked, r.Grants[n].Unanswered = err.Error(), !result.Answered
@@ -74,11 +74,11 @@ func isLoading(r *rpc.GrantsReport, i *grants.Item, part grants.Part) bool {
 
 // locateCheck returns the TLS server specified by the "check" setting of the grant i. The result is
 // zero if the grant has no such setting or no certificate.
-func locateCheck(l *grants.List, i *grants.Item) (handshake.ProbeTarget, error) {
+func locateCheck(l *grants.List, i *grants.Item) (units.ProbeTarget, error) {
 	if i.Check == "" || i.Certificate == nil {
-		return handshake.ProbeTarget{}, nil
+		return units.ProbeTarget{}, nil
 	}
 	at, err := grants.ResolveCheck(i.Check, append(slices.Clip(l.Addresses), netip.Addr{})[0])
 	names, _ := i.Certificate.Resolve(l)
-	return handshake.ProbeTarget{Address: at, Name: strings.Replace(append(names, at.Addr().String())[0], "*", "rolekey", 1)}, err
+	return units.ProbeTarget{Address: at, Name: strings.Replace(append(names, at.Addr().String())[0], "*", "rolekey", 1)}, err
 }

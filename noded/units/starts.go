@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/handshake"
 	"rolekey/noded/system"
 	"rolekey/rpc"
 )
@@ -122,7 +121,7 @@ func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	isSteady := func() bool { return !u.restarting && !u.status.Busy && u.measureUptime() >= steadyTime }
 	var turn *openTurn
-	var ports []handshake.ProbeTarget
+	var ports []ProbeTarget
 	r.update(func() {
 		if isSteady() {
 			turn = u.Turn
@@ -159,9 +158,9 @@ func (r *Reloader) endTurn(u *unit) {
 	u.Turn = nil
 }
 
-func (r *Reloader) listPorts(u *unit) (ports []handshake.ProbeTarget) {
+func (r *Reloader) listPorts(u *unit) (ports []ProbeTarget) {
 	for _, g := range r.grants {
-		if g.Unit == u.name && g.Changed != noFiles && g.Check != (handshake.ProbeTarget{}) {
+		if g.Unit == u.name && g.Changed != noFiles && g.Check != (ProbeTarget{}) {
 			ports = append(ports, g.Check)
 		}
 	}
@@ -169,10 +168,10 @@ func (r *Reloader) listPorts(u *unit) (ports []handshake.ProbeTarget) {
 }
 
 // probePorts reports whether all ports answer.
-func (r *Reloader) probePorts(ctx context.Context, ports []handshake.ProbeTarget) bool {
+func (r *Reloader) probePorts(ctx context.Context, ports []ProbeTarget) bool {
 	ctx, cancel := slack.WithTimeout(ctx, probeLimit)
 	defer cancel()
-	return !slices.ContainsFunc(ports, func(port handshake.ProbeTarget) bool {
+	return !slices.ContainsFunc(ports, func(port ProbeTarget) bool {
 		result, _ := r.cfg.probe(ctx, port) // the status report makes its own probe, and shows the error
 		return !result.Answered
 	})

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/noded/internal/handshake"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 )
@@ -98,13 +97,13 @@ func TestChangeDuringTurnIsAnotherRestart(t *testing.T) {
 }
 
 // probePort answers after portDelay, and refuses if that is negative.
-func (n *node) probePort(ctx context.Context, _ handshake.ProbeTarget) (handshake.ProbeResult, error) {
+func (n *node) probePort(ctx context.Context, _ ProbeTarget) (ProbeResult, error) {
 	delay := time.Duration(n.portDelay.Load())
 	select {
 	case <-time.After(delay):
-		return handshake.ProbeResult{Answered: delay >= 0}, nil
+		return ProbeResult{Answered: delay >= 0}, nil
 	case <-ctx.Done():
-		return handshake.ProbeResult{}, ctx.Err()
+		return ProbeResult{}, ctx.Err()
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/grants"
-	"rolekey/noded/internal/handshake"
 )
 
 // Grant describes a set of files that this node receives for a service, and the systemd unit that uses
@@ -18,7 +17,7 @@ type Grant struct {
 	Unit     string // the unit to reload or restart; empty if there is none
 	Restart  bool   // the unit is restarted, not reloaded
 	HasFiles bool
-	Check    handshake.ProbeTarget // the port at which to check the service; zero if there is none
+	Check    ProbeTarget // the port at which to check the service; zero if there is none
 }
 
 // Change says how the files of a grant are going to change.
@@ -44,7 +43,7 @@ type grant struct {
 	// Older has an entry for each part of the grant's files that the most recent change left untouched.
 	// The value is the time at which that part last changed.
 	Older map[grants.Part]time.Duration `json:"older,omitempty"`
-	Check handshake.ProbeTarget         `json:"check,omitzero"`
+	Check ProbeTarget                   `json:"check,omitzero"`
 	Lost  bool                          `json:"lost,omitempty"` // the grant's files have been removed at some point
 	evidence
 }

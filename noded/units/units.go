@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/filewatch"
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/noded/internal/handshake"
 	"rolekey/noded/system"
 	"rolekey/rpc"
 )
@@ -45,7 +44,7 @@ type Config struct {
 	// watched.
 	Locate func(grant string) string
 
-	probe func(context.Context, handshake.ProbeTarget) (handshake.ProbeResult, error)
+	probe func(context.Context, ProbeTarget) (ProbeResult, error)
 }
 
 func (c *Config) setDefaults() {
@@ -74,7 +73,7 @@ func (c *Config) setDefaults() {
 		}
 	}
 	if c.probe == nil {
-		c.probe = handshake.ProbeServer
+		c.probe = ProbeServer
 	}
 	if c.Place == nil {
 		c.Place = func() float64 { return 0 }

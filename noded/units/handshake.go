@@ -1,6 +1,7 @@
 // Package handshake finds out which certificate a TLS server on this machine presents, and which CAs it
 // accepts for client certificates. It sends no certificate and no application data.
-package handshake
+
+package units
 
 import (
 	"context"
