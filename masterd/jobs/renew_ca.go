@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/caupdate"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/engine"
@@ -60,23 +59,23 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run, change string, forPr
 		withFile = "with the file of --cert as " + file
 	)
 	master := string(s.NameOf(s.Master))
-	source := caupdate.FindCASource() + " of " + master
+	source := pki.FindCASource() + " of " + master
 	formatFetch := sync.OnceValue(func() string {
 		// If the query fails, the suggested command uses the root account.
 		own, _ := r.Master.Inspect(ctx, s.Master)
-		return caupdate.FormatCAFetch(own.Readiness.GetAccountOrRoot(), master)
+		return pki.FormatCAFetch(own.Readiness.GetAccountOrRoot(), master)
 	})
 
 	for _, c := range s.RAPI.Admins {
 		switch a, about := s.Admin(c.Name), finding.About(finding.KindPerson, c.Name); {
 		case !now.Before(c.NotAfter), a != nil && a.Expired(now):
 		case a != nil && s.LogsIn(a, now):
-			remedies := []finding.Remedy{finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, formatFetch())).WithCondition(withFile)}
+			remedies := []finding.Remedy{finding.RunOnWorkstation(pki.FormatCertUpdate(file, formatFetch())).WithCondition(withFile)}
 			r.ReportWarning("client-needs-ca", about, text+"workstations must fetch", append(remedies, forProfiles...)...)
 		default:
 			remedies := []finding.Remedy{
 				finding.GiveAdvice("get " + source + " from an administrator"),
-				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, " + withFile),
+				finding.RunOnWorkstation(pki.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, " + withFile),
 			}
 			r.ReportWarning("client-needs-ca", about, text+"people without a login must be given", append(remedies, forProfiles...)...)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/caupdate"
+	"rolekey/pki"
 )
 
 // namesInAdvice is the maximum number of names in one line of AdviseCAUpdate, so that the line fits
@@ -30,15 +30,15 @@ func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string
 	const file = "NAME.pem"
 	const where = "on the workstation, with the file of --cert as " + file + ": "
 	withLogin, without := s.splitCertHolders(now)
-	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatCAFetch("root", string(node))))
-	advise(withLogin, caupdate.SharedAccountNote)
-	advise(without, "get "+caupdate.FindCASource()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
+	advise(withLogin, where+pki.FormatCertUpdate(file, pki.FormatCAFetch("root", string(node))))
+	advise(withLogin, pki.SharedAccountNote)
+	advise(without, "get "+pki.FindCASource()+" of "+string(node)+" from an administrator; then "+where+pki.FormatCertUpdate(file, "cat ca.pem"))
 
 	var users []string
 	for _, u := range s.RAPI.Users {
 		users = append(users, "user "+u.Name)
 	}
-	advise(users, "replace the client's CA certificate by the first one in "+caupdate.FindCASource()+" of "+string(node))
+	advise(users, "replace the client's CA certificate by the first one in "+pki.FindCASource()+" of "+string(node))
 	return lines
 }
 

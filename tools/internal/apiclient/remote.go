@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/caupdate"
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
+	"rolekey/pki"
 )
 
 // Server describes how to reach RAPI from a workstation. It is also the content of a profile,
@@ -126,9 +126,9 @@ const clusterOrganization = "Rolekey"
 // a cluster's CA, because that command replaces the CA certificates that the user has.
 func (c *Client) explainUnknownCA(server string, cert *x509.Certificate) error {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(server, "https://"))
-	file, format := c.server.Cert, caupdate.FormatCertUpdate
+	file, format := c.server.Cert, pki.FormatCertUpdate
 	if c.server.CA != "" {
-		file, format = c.server.CA, caupdate.FormatCAUpdate
+		file, format = c.server.CA, pki.FormatCAUpdate
 	}
 
 	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, server)
@@ -145,5 +145,5 @@ func (c *Client) explainUnknownCA(server string, cert *x509.Certificate) error {
 		"To get that CA:\n  %s\n"+
 		"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
 		"If the CA has not changed, this may be another cluster",
-		format(file, caupdate.FormatCAFetch("root", host)), caupdate.FindCASource(), caupdate.SharedAccountNote)
+		format(file, pki.FormatCAFetch("root", host)), pki.FindCASource(), pki.SharedAccountNote)
 }

@@ -6,7 +6,8 @@
 // the old CA must not be trusted to sign the new one, or stay in the file beside it. The commands
 // therefore take only the first certificate from a node's CA file, which also contains the previous CAs
 // that absent nodes still need.
-package caupdate
+
+package pki
 
 import (
 	"fmt"
