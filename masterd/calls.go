@@ -6,7 +6,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
@@ -220,7 +219,7 @@ func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.Kil
 }
 
 // SearchAccess is like FetchAccess, but also sends the query q.
-func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.AccessQuery) (rpc.AccessReport, error) {
+func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q rpc.AccessQuery) (rpc.AccessReport, error) {
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", q)
 }
 

@@ -10,7 +10,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
@@ -25,7 +24,7 @@ import (
 type logEndCache struct {
 	mu  sync.Mutex
 	at  consensus.Mark
-	end statecopy.StateCopyEnd
+	end rpc.StateCopyEnd
 }
 
 // serveLogEnd tells another candidate where this node's raft log ends. If the cluster were recovered on
@@ -48,11 +47,11 @@ func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 
 // findLogEnd returns the newest map and the last index of a raft log. The parameters s and at are
 // the state and the position that result from replaying the log.
-func findLogEnd(s *state.State, at consensus.Position) statecopy.StateCopyEnd {
+func findLogEnd(s *state.State, at consensus.Position) rpc.StateCopyEnd {
 	if !s.Founded() {
-		return statecopy.StateCopyEnd{}
+		return rpc.StateCopyEnd{}
 	}
-	return statecopy.StateCopyEnd{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
+	return rpc.StateCopyEnd{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
 }
 
 // findLastChange returns the time of the last change that a user requested. It takes that time from the
@@ -86,10 +85,10 @@ func findLastChange(s *state.State, at consensus.Position) time.Time {
 // describeOwnCopy returns a report on this node's copy of the state and its last backup, with Peers
 // left empty. If the state cannot be read, it returns the error and a report that describes only the
 // backup.
-func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.StateCopyReport, error) {
-	var r statecopy.StateCopyReport
+func (d *Daemon) describeOwnCopy(ctx context.Context) (rpc.StateCopyReport, error) {
+	var r rpc.StateCopyReport
 	if note := readiness.ReadNote(d.cfg.Paths.BackupNote()); note != nil {
-		r.Backup = statecopy.StateCopyBackup{Time: note.Time, Map: note.Version, Index: note.Index}
+		r.Backup = rpc.StateCopyBackup{Time: note.Time, Map: note.Version, Index: note.Index}
 	}
 
 	// Do not reopen a log that is known to be damaged: bbolt leaks a memory mapping at each attempt.
@@ -119,7 +118,7 @@ func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.StateCopyReport
 
 // askForCopies asks the other candidates how recent their copies of the state are. If one of these
 // candidates works as master, or did so within the last lease, the second result is its name.
-func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.StateCopyPeer, master cluster.Name, err error) {
+func (d *Daemon) askForCopies(ctx context.Context) (copies []rpc.StateCopyPeer, master cluster.Name, err error) {
 	self := d.noded.Node()
 	if self == nil {
 		return nil, "", nil
@@ -144,12 +143,12 @@ func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.StateCopy
 
 // copyAnswer is what askForCopy has learned about one candidate.
 type copyAnswer struct {
-	statecopy.StateCopyPeer
+	rpc.StateCopyPeer
 	leads bool
 }
 
 func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAnswer {
-	a := copyAnswer{StateCopyPeer: statecopy.StateCopyPeer{Name: c.Name}}
+	a := copyAnswer{StateCopyPeer: rpc.StateCopyPeer{Name: c.Name}}
 	seen, err := m.peers.Ask(ctx, c.UUID)
 	if err != nil {
 		a.leads = c.UUID == m.keeper.View().Map.Master && m.keeper.Fresh() && !errors.Is(err, syscall.ECONNREFUSED)
@@ -160,7 +159,7 @@ func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAns
 	a.CannotStore = seen.Disk != ""
 
 	// After an error, a.End stays nil, which means that the age of the candidate's copy is unknown.
-	var end statecopy.StateCopyEnd
+	var end rpc.StateCopyEnd
 	if err := m.client.Call(ctx, rpc.Target{Node: c.UUID, Daemon: rpc.Masterd}, rpc.MethodLogEnd, "", nil, &end); err == nil {
 		a.End = &end
 	}

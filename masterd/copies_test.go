@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/statecopy"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
 	"rolekey/seal"
 )
 
@@ -30,7 +30,7 @@ type testCopy struct {
 	mayStop   bool // it may notice that it is outdated
 	isStopped bool // it has noticed that, so it answers nobody, and may refuse a recovery
 	isUnsaid  bool // it has failed to say where its log ends
-	end       statecopy.StateCopyEnd
+	end       rpc.StateCopyEnd
 }
 
 // TestWhereToRecover follows the advice from each of two and three candidates, with all kinds of disks.
@@ -76,7 +76,7 @@ func TestWhereToRecover(t *testing.T) {
 }
 
 // storeAndReplay writes a history to raft's files, after the snapshot of a new cluster, and reads its end.
-func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.StateCopyEnd {
+func storeAndReplay(t *testing.T, history string, hasGrown bool) rpc.StateCopyEnd {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -128,10 +128,10 @@ func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.State
 }
 
 // makeReport returns what one candidate of a row learns.
-func makeReport(row []testCopy, self int) statecopy.StateCopyReport {
-	r := statecopy.StateCopyReport{Own: row[self].end, IsOutdated: row[self].mayStop}
+func makeReport(row []testCopy, self int) rpc.StateCopyReport {
+	r := rpc.StateCopyReport{Own: row[self].end, IsOutdated: row[self].mayStop}
 	for i, c := range row {
-		p := statecopy.StateCopyPeer{Name: cluster.Name(fmt.Sprint("node", i)), HasLog: !c.isStopped}
+		p := rpc.StateCopyPeer{Name: cluster.Name(fmt.Sprint("node", i)), HasLog: !c.isStopped}
 		if !c.isStopped && !c.isUnsaid {
 			p.End = &c.end
 		}
@@ -179,7 +179,7 @@ func checkAdvice(row []testCopy) error {
 func (c testCopy) canPassFor(other testCopy) bool { return c.hasGrown && c.maps == other.maps }
 
 // checkLoss returns an error if a recovery erases a better copy that the advice should have found or named.
-func checkLoss(row []testCopy, at int, r statecopy.StateCopyReport) error {
+func checkLoss(row []testCopy, at int, r rpc.StateCopyReport) error {
 	for i, c := range row {
 		switch {
 		case c.isUnsaid:

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/probe"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/task"
@@ -37,7 +36,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, readiness.RewritePath, d.rewriteStartFiles)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalFailover, d.failover)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
-	rpc.HandleLocal(top, http.MethodPost, probe.ProbePath, d.serveProbe)
+	rpc.HandleLocal(top, http.MethodPost, rpc.ProbePath, d.serveProbe)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalUnlock, d.sealedKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalUnlock, d.unlock)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/probe"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -102,7 +101,7 @@ func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
 
 // serveProbe serves the command "noded probe". It makes a test call to the given node with this node's
 // candidate certificate, and returns the outcome.
-func (d *Daemon) serveProbe(ctx context.Context, to *probe.ProbeTarget) (any, error) {
+func (d *Daemon) serveProbe(ctx context.Context, to *rpc.ProbeTarget) (any, error) {
 	m, err := d.awaitStart(ctx)
 	if err != nil {
 		return nil, err
@@ -118,10 +117,10 @@ func (d *Daemon) serveProbe(ctx context.Context, to *probe.ProbeTarget) (any, er
 	}
 	defer client.Close()
 
-	ctx, cancel := slack.WithTimeout(ctx, probe.ProbeCallLimit)
+	ctx, cancel := slack.WithTimeout(ctx, rpc.ProbeCallLimit)
 	defer cancel()
 	err = client.Call(ctx, rpc.Target{Node: to.Node, Daemon: rpc.Noded}, rpc.MethodState, "", nil, io.Discard)
-	return probe.DescribeProbeCall(*to, probe.ProbeAsCandidate, cert.Certificate[0], err), nil
+	return rpc.DescribeProbeCall(*to, rpc.ProbeAsCandidate, cert.Certificate[0], err), nil
 }
 
 // awaitStart returns the running candidate, as Daemon.running does. It waits up to ten seconds for a

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
@@ -157,7 +156,7 @@ func (m *candidate) refuseLostLog() error {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeConflict, "raft.db was deleted or replaced, so a recovery here would lose what only the running masterd has").
-		WithHint("run gnt-cluster backup here before masterd restarts, and then follow %s", statecopy.NoMasterRunbook)
+		WithHint("run gnt-cluster backup here before masterd restarts, and then follow %s", rpc.NoMasterRunbook)
 }
 
 // suspend stops the running candidate, if any, and keeps it from starting until resume is called.

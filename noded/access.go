@@ -9,7 +9,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/access"
@@ -57,7 +56,7 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
 	// and put back before the next beacon, would not count as a change.
 	defer task.Poke(m.keyHealth.wanted)
-	return m.reportAccess(ctx, accessquery.ParseAccessQuery(q.HTTP.URL.Query()), nil), nil
+	return m.reportAccess(ctx, rpc.ParseAccessQuery(q.HTTP.URL.Query()), nil), nil
 }
 
 // serveAccessSought is like serveAccess, but lists the keys that the request names first.
@@ -69,7 +68,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 	req.Sort()
 
 	defer task.Poke(m.keyHealth.wanted) // as in serveAccess
-	query := accessquery.AccessQuery{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), accessquery.MaxAccessQueryKeys)], IsProof: req.IsProof}
+	query := rpc.AccessQuery{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), rpc.MaxAccessQueryKeys)], IsProof: req.IsProof}
 	return m.reportAccess(ctx, query, &req.SoughtKeys), nil
 }
 
@@ -80,7 +79,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 //
 // The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A
 // failed check must appear in the report, so that it is not mistaken for a check that found nothing.
-func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, sought *rpc.SoughtKeys) rpc.AccessReport {
+func (m *member) reportAccess(ctx context.Context, q rpc.AccessQuery, sought *rpc.SoughtKeys) rpc.AccessReport {
 	deadline := time.Now().Add(slack.Add(accessReportTime))
 	v := m.view()
 	c := &m.checks
@@ -137,7 +136,7 @@ func (m *member) listLostKeys(v *candmap.View) access.RevokedKeys {
 // searchKeys looks for places where revoked keys still work. It tests whether sshd accepts them, and
 // concurrently searches the key files of other accounts. hasOtherSource is true if sshd may also get
 // keys from somewhere other than root's key files.
-func (m *member) searchKeys(ctx context.Context, q accessquery.AccessQuery, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
+func (m *member) searchKeys(ctx context.Context, q rpc.AccessQuery, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
 	v := m.view()
 	out := &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/noded/access"
@@ -22,7 +21,7 @@ import (
 // findAccessDespite returns, as problems, the ways in which the keys denied by d may still work on this
 // node. warnings lists the checks that could not be completed.
 func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems, warnings finding.List) {
-	r := m.reportAccess(ctx, accessquery.AccessQuery{Again: true, Keys: d.Keys}, &rpc.SoughtKeys{Revoked: slices.Sorted(slices.Values(d.Keys))})
+	r := m.reportAccess(ctx, rpc.AccessQuery{Again: true, Keys: d.Keys}, &rpc.SoughtKeys{Revoked: slices.Sorted(slices.Values(d.Keys))})
 	for _, f := range describeErrors("not-listed", access.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
 		f.Severity = finding.Warning
 		warnings = append(warnings, f)
@@ -103,7 +102,7 @@ func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
 		return // reply already contains this error
 	}
 
-	r := m.reportAccess(ctx, accessquery.AccessQuery{Again: true}, nil)
+	r := m.reportAccess(ctx, rpc.AccessQuery{Again: true}, nil)
 	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the access report r includes any error
 	for _, e := range endpoints {
 		reply.Inventory = append(reply.Inventory, "sshd listens at "+e.Name)

@@ -3,7 +3,6 @@ package noded
 import (
 	"net/http"
 
-	"rolekey/internal/probe"
 	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
@@ -63,7 +62,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalAuthorizedKeys, d.serveAuthorizedKeys)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, d.serveStatus)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalCheck, d.serveCheck)
-	rpc.HandleLocal(mux, http.MethodPost, probe.ProbePath, d.serveProbe)
+	rpc.HandleLocal(mux, http.MethodPost, rpc.ProbePath, d.serveProbe)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRootKeys, d.serveLocalRootKeys)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalView, d.serveView)
 	return mux

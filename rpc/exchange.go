@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/safetext"
 )
 
@@ -39,7 +38,7 @@ func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*ou
 
 	switch v := req.(type) {
 	case nil:
-	case accessquery.AccessQuery:
+	case AccessQuery:
 		out.query = v.Encode()
 	case []byte:
 		out.body, out.raw = v, true

@@ -7,8 +7,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/restoreplan"
-	"rolekey/internal/statecopy"
 )
 
 // Paths of the calls that recover and back up a cluster, on the unix sockets of the
@@ -79,7 +77,7 @@ type RefoundReply struct {
 	Gossip   []byte             `json:"gossip"`
 	Chain    []candmap.Envelope `json:"chain"` // the maps that precede the restored map
 
-	Restore *restoreplan.RestoreReport `json:"restore,omitempty"`
+	Restore *RestoreReport `json:"restore,omitempty"`
 }
 
 // BackupRequest asks for a backup that is encrypted to Recipients, which are age or SSH public keys. If
@@ -145,7 +143,7 @@ type RecoverReply struct {
 	// Problems lists what went wrong although the map is in force.
 	Problems []string `json:"problems"`
 
-	Restore *restoreplan.RestoreReport `json:"restore,omitempty"` // nil for a recovery
+	Restore *RestoreReport `json:"restore,omitempty"` // nil for a recovery
 }
 
 // RecoverNode is one node's answer when it was asked for its map during a recovery or restore.
@@ -224,7 +222,7 @@ type Revived struct {
 
 	// Copies compares this node's stored state with that of the other candidates. It is set only when a
 	// recovery is being planned.
-	Copies *statecopy.StateCopyReport `json:"copies,omitempty"`
+	Copies *StateCopyReport `json:"copies,omitempty"`
 }
 
 // ReviveRequest is the RecoverRequest that noded forwards to masterd, together with the newest map that

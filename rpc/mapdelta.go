@@ -3,7 +3,6 @@ package rpc
 import (
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/rpc/internal/delta"
 )
 
 // MapDelta encodes a new map as its difference from a map that the receiver already has. The signatures
@@ -18,7 +17,7 @@ type MapDelta struct {
 
 // MakeMapDelta encodes the map next as its difference from the map base.
 func MakeMapDelta(base, next candmap.Envelope) *MapDelta {
-	next.Payload = delta.MakeDelta(base.Payload, next.Payload)
+	next.Payload = MakeDelta(base.Payload, next.Payload)
 	return &MapDelta{Base: base.Hash(), Envelope: next}
 }
 
@@ -46,7 +45,7 @@ func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (can
 
 	env := d.Delta.Envelope
 	var err error
-	if env.Payload, err = delta.ApplyDelta(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
+	if env.Payload, err = ApplyDelta(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "body: %v", err)
 	}
 

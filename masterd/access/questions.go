@@ -4,19 +4,19 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 )
 
 // Questions specifies what the master must request from a node before the node's entries can be taken
 // off the list of remaining access.
 type Questions struct {
-	Report   bool                    // request a new access report
-	Search   accessquery.AccessQuery // the results that the node must not take from its cache for that report
-	Lock     bool                    // request the generation of the lock on the node's disk
-	Keys     bool                    // ask whether the node still has its candidate keys
-	Services bool                    // ask which revocation lists and secrets its services have loaded
+	Report   bool            // request a new access report
+	Search   rpc.AccessQuery // the results that the node must not take from its cache for that report
+	Lock     bool            // request the generation of the lock on the node's disk
+	Keys     bool            // ask whether the node still has its candidate keys
+	Services bool            // ask which revocation lists and secrets its services have loaded
 
 	// Fresh is true if the master has no report from the node that covers the newest revocation.
 	Fresh bool
@@ -105,7 +105,7 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 	// Also request a new test of newly revoked keys. The node may have cached sshd's refusal from an
 	// earlier revocation of the same key.
 	for _, k := range slices.Backward(m.pending) {
-		if k.Credential == remaining.SSHKey && !m.reported.Covers(k) && len(q.Search.Keys) < accessquery.MaxAccessQueryKeys {
+		if k.Credential == remaining.SSHKey && !m.reported.Covers(k) && len(q.Search.Keys) < rpc.MaxAccessQueryKeys {
 			q.Search.Keys = append(q.Search.Keys, k.Fingerprint)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
@@ -45,7 +44,7 @@ type Nodes interface {
 	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
 	// SearchAccess is like FetchAccess. q specifies the checks that the node must run again instead of
 	// using cached results.
-	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.AccessQuery) (rpc.AccessReport, error)
+	SearchAccess(ctx context.Context, node cluster.NodeID, q rpc.AccessQuery) (rpc.AccessReport, error)
 	// FetchKeyLogins fetches the logins to a node's root account that the master has not examined yet.
 	FetchKeyLogins(ctx context.Context, node cluster.NodeID, r rpc.KeyLoginsRequest) (rpc.KeyLoginsReply, error)
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)

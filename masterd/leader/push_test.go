@@ -13,7 +13,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -26,7 +25,7 @@ func (nobody) FetchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, er
 	return rpc.AccessReport{}, errUnanswered
 }
 
-func (n nobody) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.AccessQuery) (rpc.AccessReport, error) {
+func (n nobody) SearchAccess(ctx context.Context, node cluster.NodeID, _ rpc.AccessQuery) (rpc.AccessReport, error) {
 	return n.FetchAccess(ctx, node)
 }
 

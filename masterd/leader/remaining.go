@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/access"
@@ -220,7 +219,7 @@ func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
 // new report from every node if the list depends on the reports. isProof is true if a command has
 // revoked access and is waiting for the result.
 func (l *Leader) refreshRemaining(ctx context.Context, in access.Input, isProof bool) remaining.List {
-	l.askAboutAccess(ctx, in, accessquery.AccessQuery{Again: in.NeedsReports(), IsProof: isProof})
+	l.askAboutAccess(ctx, in, rpc.AccessQuery{Again: in.NeedsReports(), IsProof: isProof})
 	l.queryUnrecordedBriefly(ctx)
 	l.storeConfirmations(ctx)
 	return access.ListRemaining(l.observeAccess())
@@ -228,7 +227,7 @@ func (l *Leader) refreshRemaining(ctx context.Context, in access.Input, isProof 
 
 // PreviewRemaining implements access.Lister.
 func (l *Leader) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
-	l.askAboutAccess(ctx, l.observeAccess(), accessquery.AccessQuery{Again: true})
+	l.askAboutAccess(ctx, l.observeAccess(), rpc.AccessQuery{Again: true})
 	return access.ListRemaining(l.observeAccess().AssumeEnforced(next))
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/lists"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
@@ -13,6 +12,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/access"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 )
 
 // beginProof registers the fingerprints of the revoked keys that a job is checking. Until the returned
@@ -60,7 +60,7 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	in := w.l.observeAccess()
 	defer l.access.beginProof(access.ListKeysOfNodes(in, except))()
 
-	q := access.Questions{Report: true, Search: accessquery.AccessQuery{Again: true, IsProof: true}}
+	q := access.Questions{Report: true, Search: rpc.AccessQuery{Again: true, IsProof: true}}
 	online := map[cluster.NodeID]access.Questions{}
 	offline := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {

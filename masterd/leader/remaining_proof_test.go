@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -22,7 +21,7 @@ type reportingNode struct {
 	leader  *Leader
 	node    *state.Node
 	offers  []rpc.KeyOffer
-	queries []accessquery.AccessQuery
+	queries []rpc.AccessQuery
 }
 
 func newReportingNode(t *testing.T) *reportingNode {
@@ -40,15 +39,15 @@ func newReportingNode(t *testing.T) *reportingNode {
 }
 
 func (n *reportingNode) FetchAccess(ctx context.Context, id cluster.NodeID) (rpc.AccessReport, error) {
-	return n.SearchAccess(ctx, id, accessquery.AccessQuery{})
+	return n.SearchAccess(ctx, id, rpc.AccessQuery{})
 }
 
-func (n *reportingNode) SearchAccess(_ context.Context, _ cluster.NodeID, q accessquery.AccessQuery) (rpc.AccessReport, error) {
+func (n *reportingNode) SearchAccess(_ context.Context, _ cluster.NodeID, q rpc.AccessQuery) (rpc.AccessReport, error) {
 	n.queries = append(n.queries, q)
 	return rpc.AccessReport{Version: n.leader.cfg.Raft.State().Head().Version, Search: &rpc.KeySearch{Offers: n.offers}}, nil
 }
 
-func (n *reportingNode) askForReport(ctx context.Context, q accessquery.AccessQuery) {
+func (n *reportingNode) askForReport(ctx context.Context, q rpc.AccessQuery) {
 	n.leader.askNodes(ctx, n.leader.observeAccess(), map[cluster.NodeID]access.Questions{n.node.UUID: {Report: true, Search: q}})
 }
 
@@ -56,22 +55,22 @@ func (n *reportingNode) askForReport(ctx context.Context, q accessquery.AccessQu
 func TestG4ProofTakesNoCachedRefusal(t *testing.T) {
 	n := newReportingNode(t)
 	var keys []string
-	for i := range accessquery.MaxAccessQueryKeys + 1 {
+	for i := range rpc.MaxAccessQueryKeys + 1 {
 		keys = append(keys, fmt.Sprint(i))
 		n.offers = append(n.offers, rpc.KeyOffer{Key: keys[i], Refused: true})
 	}
 
 	end := n.leader.access.beginProof(keys)
-	n.askForReport(t.Context(), accessquery.AccessQuery{})
+	n.askForReport(t.Context(), rpc.AccessQuery{})
 	for i, o := range n.leader.access.getAnswers(n.node).report.Search.Offers {
 		isNamed := slices.Contains(n.queries[0].Keys, o.Key)
-		if want := i < accessquery.MaxAccessQueryKeys; isNamed != want || o.Refused != want {
+		if want := i < rpc.MaxAccessQueryKeys; isNamed != want || o.Refused != want {
 			t.Errorf("key %d: got named %t and refused %t, want %t", i, isNamed, o.Refused, want)
 		}
 	}
 
 	end()
-	n.askForReport(t.Context(), accessquery.AccessQuery{})
+	n.askForReport(t.Context(), rpc.AccessQuery{})
 	if got := n.queries[1].Keys; len(got) > 0 {
 		t.Errorf("got the keys %v after the proof, want none", got)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -40,7 +39,7 @@ const (
 // askAboutAccess queries each node for which access.ListQuestions has open questions about revoked
 // access. If query.Again is set, it also requests a new access report from every node, with the options
 // in the argument query.
-func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query accessquery.AccessQuery) {
+func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query rpc.AccessQuery) {
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
 		if q := questions[id]; query.Again {
@@ -145,7 +144,7 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 // awaitReport requests an access report from n, and waits until the request finishes or ctx is done. A
 // report that arrives later is still stored. Every report applies only to the map that the node had
 // confirmed before the request; see access.NewReport.
-func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search accessquery.AccessQuery) {
+func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search rpc.AccessQuery) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -177,11 +176,11 @@ func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, sea
 // askReport fetches and stores n's access report. number is the sequence number of the request.
 // Requests may overlap, and the report from an earlier request never replaces the report from a later
 // one.
-func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search accessquery.AccessQuery) {
+func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search rpc.AccessQuery) {
 	before := l.observeNode(n, l.getPublishedMap().At())
 	asked := l.now()
 	keys := l.access.addProofKeys(search.Keys)
-	search.Keys = keys[:min(len(keys), accessquery.MaxAccessQueryKeys)]
+	search.Keys = keys[:min(len(keys), rpc.MaxAccessQueryKeys)]
 
 	reply, err := l.fetchReport(ctx, n.UUID, search, before.Report)
 	if err != nil {
@@ -236,7 +235,7 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 }
 
 // fetchAccess fetches a node's access report. It sends search only if that asks for something.
-func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search accessquery.AccessQuery) (rpc.AccessReport, error) {
+func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search rpc.AccessQuery) (rpc.AccessReport, error) {
 	if search.Again || len(search.Keys) > 0 {
 		return l.cfg.Nodes.SearchAccess(ctx, node, search)
 	}
@@ -313,7 +312,7 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	}
 
 	last := l.access.getAnswers(n).number
-	q := access.Questions{Report: true, Search: accessquery.AccessQuery{Again: true}}
+	q := access.Questions{Report: true, Search: rpc.AccessQuery{Again: true}}
 	l.askNodes(ctx, l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: q})
 
 	a := l.access.getAnswers(n)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -25,7 +24,7 @@ func (c *countedReports) FetchAccess(context.Context, cluster.NodeID) (rpc.Acces
 	return rpc.AccessReport{Version: c.version, Search: &rpc.KeySearch{}}, nil
 }
 
-func (c *countedReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.AccessQuery) (rpc.AccessReport, error) {
+func (c *countedReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ rpc.AccessQuery) (rpc.AccessReport, error) {
 	return c.FetchAccess(ctx, node)
 }
 

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -49,7 +48,7 @@ type fetchedReport struct {
 
 // fetchReport fetches a node's access report. If the report is truncated, or if the node's last one was,
 // it names the sought keys. If that request fails, the result is the ordinary report.
-func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search accessquery.AccessQuery, last *access.Report) (fetchedReport, error) {
+func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search rpc.AccessQuery, last *access.Report) (fetchedReport, error) {
 	wasTruncated := last != nil && last.IsTruncated()
 	if wasTruncated {
 		if r, ok := l.seekInReport(ctx, node, search); ok {
@@ -66,7 +65,7 @@ func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search ac
 	return fetchedReport{AccessReport: reply}, err
 }
 
-func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search accessquery.AccessQuery) (_ fetchedReport, ok bool) {
+func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search rpc.AccessQuery) (_ fetchedReport, ok bool) {
 	keys := l.listSoughtKeys()
 	if keys == nil {
 		return fetchedReport{}, false

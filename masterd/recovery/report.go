@@ -7,7 +7,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/restoreplan"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -15,8 +14,8 @@ import (
 
 // makeReport builds the report of a restore. The report compares the given restored state with the
 // backup, and summarizes what the nodes reported about their current maps.
-func (a *archive) makeReport(next *state.State) *restoreplan.RestoreReport {
-	r := &restoreplan.RestoreReport{
+func (a *archive) makeReport(next *state.State) *rpc.RestoreReport {
+	r := &rpc.RestoreReport{
 		Backup:       a.Header.Created,
 		Confirmed:    a.selectNames(answer.confirms),
 		Newer:        a.selectNames(answer.isNewer),
@@ -25,7 +24,7 @@ func (a *archive) makeReport(next *state.State) *restoreplan.RestoreReport {
 		ReplacedKeys: a.listReplacedKeys(),
 		NotFollowing: map[cluster.Name]string{},
 		Warnings:     []string{},
-		Refusals:     []restoreplan.RestoreRefusal{},
+		Refusals:     []rpc.RestoreRefusal{},
 	}
 
 	if a.unusedMaps != nil {
@@ -106,16 +105,16 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 
 // comparePeople returns everyone who has access in either state, sorted by name, and describes how each
 // person's access differs between the two states.
-func comparePeople(old, next *state.State) []restoreplan.RestorePerson {
+func comparePeople(old, next *state.State) []rpc.RestorePerson {
 	had, has := old.Access(), next.Access()
 	all := maps.Clone(had)
 	lost := had.Without(has)
 	maps.Copy(all, has)
 
-	list := []restoreplan.RestorePerson{}
+	list := []rpc.RestorePerson{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		was, is := cmp.Or(old.Admin(name), &state.Admin{}), cmp.Or(next.Admin(name), &state.Admin{})
-		p := restoreplan.RestorePerson{
+		p := rpc.RestorePerson{
 			Name:        name,
 			Access:      append([]string{}, has[name]...),
 			Lost:        lost[name],
@@ -126,11 +125,11 @@ func comparePeople(old, next *state.State) []restoreplan.RestorePerson {
 		sameLimits := is.Scope.Equal(was.Scope) && is.Until.Equal(was.Until)
 		switch {
 		case had[name] == nil:
-			p.Change = restoreplan.RestoreNew
+			p.Change = rpc.RestoreNew
 		case has[name] == nil:
-			p.Change = restoreplan.RestoreRemoved
+			p.Change = rpc.RestoreRemoved
 		case len(p.Lost)+len(p.NewKeys)+len(p.RemovedKeys) > 0 || !sameLimits:
-			p.Change = restoreplan.RestoreChanged
+			p.Change = rpc.RestoreChanged
 			p.OtherLimits = !sameLimits
 		}
 		list = append(list, p)
@@ -151,23 +150,23 @@ func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 
 // compareNodes returns the nodes of both states, sorted by name, and marks those that were added,
 // removed or re-added.
-func compareNodes(old, next *state.State) (list []restoreplan.RestoreNode) {
+func compareNodes(old, next *state.State) (list []rpc.RestoreNode) {
 	for _, n := range old.Nodes {
 		if next.Node(n.UUID) == nil {
-			list = append(list, restoreplan.RestoreNode{Name: n.Name, Change: restoreplan.RestoreRemoved})
+			list = append(list, rpc.RestoreNode{Name: n.Name, Change: rpc.RestoreRemoved})
 		}
 	}
 
 	for _, n := range next.Nodes {
-		entry := restoreplan.RestoreNode{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
+		entry := rpc.RestoreNode{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
 		if was := old.Node(n.UUID); was == nil {
-			entry.Change = restoreplan.RestoreNew
+			entry.Change = rpc.RestoreNew
 		} else if was.Incarnation != n.Incarnation {
-			entry.Change = restoreplan.RestoreChanged
+			entry.Change = rpc.RestoreChanged
 		}
 		list = append(list, entry)
 	}
 
-	slices.SortStableFunc(list, func(x, y restoreplan.RestoreNode) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortStableFunc(list, func(x, y rpc.RestoreNode) int { return cmp.Compare(x.Name, y.Name) })
 	return list
 }

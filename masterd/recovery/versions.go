@@ -14,7 +14,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/restoreplan"
 	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -156,8 +155,8 @@ func (a *archive) selectNames(test func(answer, *candmap.Verified) bool) []clust
 
 // listRefusals returns the reasons to refuse the restore that follow from the nodes' answers, the most
 // certain first. A reason is either a newer map or a running master.
-func (a *archive) listRefusals(req *rpc.RestoreRequest) []restoreplan.RestoreRefusal {
-	list := []restoreplan.RestoreRefusal{}
+func (a *archive) listRefusals(req *rpc.RestoreRequest) []rpc.RestoreRefusal {
+	list := []rpc.RestoreRefusal{}
 	if i := slices.IndexFunc(a.answers, func(n answer) bool { return n.isNewer(a.newest) }); i >= 0 && !req.IgnoreNewer {
 		list = append(list, refuseNewer(a.answers[i], a.newest))
 	}
@@ -174,19 +173,19 @@ func (a *archive) listRefusals(req *rpc.RestoreRequest) []restoreplan.RestoreRef
 	return list
 }
 
-func refuseNewer(n answer, m *candmap.Verified) restoreplan.RestoreRefusal {
+func refuseNewer(n answer, m *candmap.Verified) rpc.RestoreRefusal {
 	text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: "+
 		"people and nodes that were removed since would come back", n.node.Name, n.Version, m.At())
 	if problem := n.describeProblem(m); problem != "" {
 		text += " (" + problem + ")"
 	}
-	return restoreplan.RestoreRefusal{Reason: restoreplan.ReasonNewerMap, Error: cluster.Errorf(cluster.CodeMapOlder, "%s", text).
+	return rpc.RestoreRefusal{Reason: rpc.ReasonNewerMap, Error: cluster.Errorf(cluster.CodeMapOlder, "%s", text).
 		WithHint("copy /var/lib/rolekey/map from that node and give it with --maps; or, if that node lies, --ignore-newer")}
 }
 
-func refuseTakeover(evidence string) restoreplan.RestoreRefusal {
-	return restoreplan.RestoreRefusal{
-		Reason: restoreplan.ReasonRunningMaster,
+func refuseTakeover(evidence string) rpc.RestoreRefusal {
+	return rpc.RestoreRefusal{
+		Reason: rpc.ReasonRunningMaster,
 		Error: cluster.Errorf(cluster.CodeConflict, "%s, or was within the last lease: a restore would take over its cluster", evidence).
 			WithHint("to rehearse, give --dry-run. If the master is locked, unlock it " + finding.IfNotStolen + ", " +
 				"or wait until the lease has ended. " +

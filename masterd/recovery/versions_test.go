@@ -6,7 +6,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/restoreplan"
 	"rolekey/rpc"
 )
 
@@ -41,7 +40,7 @@ func TestG5AnswersToRestore(t *testing.T) {
 	} {
 		n := answer{HealthReply: c.says, node: candmap.RosterNode{UUID: c.node}, pinned: c.pinned}
 		a := &archive{newest: m, answers: []answer{n}}
-		var reasons []restoreplan.RestoreReason
+		var reasons []rpc.RestoreReason
 		for _, r := range a.listRefusals(&rpc.RestoreRequest{}) {
 			reasons = append(reasons, r.Reason)
 		}

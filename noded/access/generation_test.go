@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -21,7 +20,7 @@ func TestRefusalEndsWithSSHDsConfiguration(t *testing.T) {
 	var o Offers
 	for _, answer := range []int{1, 1, 2, 2} {
 		o.followSSHD((&sshd.Settings{Answer: answer}).ReadGeneration())
-		o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}}, accessquery.AccessQuery{}, refuse)
+		o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}}, rpc.AccessQuery{}, refuse)
 		if offered != answer {
 			t.Fatalf("with configuration %d: got %d offers, want one for each configuration", answer, offered)
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -78,7 +77,7 @@ func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 //
 // If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
 // q.Keys and for keys that were accepted before, and tests the others in the background.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost RevokedKeys, q accessquery.AccessQuery) ([]rpc.KeyOffer, []fault.Unchecked) {
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost RevokedKeys, q rpc.AccessQuery) ([]rpc.KeyOffer, []fault.Unchecked) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
 
@@ -102,7 +101,7 @@ func (o *Offers) followSSHD(g sshd.Generation) {
 
 type offerFunc func(context.Context, []cluster.SSHKey) outcome
 
-func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessquery.AccessQuery, offer offerFunc) (offers []rpc.KeyOffer, gaps []fault.Unchecked) {
+func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q rpc.AccessQuery, offer offerFunc) (offers []rpc.KeyOffer, gaps []fault.Unchecked) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -132,7 +131,7 @@ func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessqu
 
 // selectDue returns two lists of keys to test against sshd: one to test immediately, and one to test in
 // the background. It also rebuilds o.answers to contain exactly the keys that are to be reported.
-func (o *Offers) selectDue(lost RevokedKeys, q accessquery.AccessQuery) (first, later []cluster.SSHKey) {
+func (o *Offers) selectDue(lost RevokedKeys, q rpc.AccessQuery) (first, later []cluster.SSHKey) {
 	answers := map[string]answer{}
 	mayRetry := q.Again || time.Since(o.offered) >= retryPause
 	var named, accepted []cluster.SSHKey
@@ -244,7 +243,7 @@ func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work fun
 // answer for a key, the result is marked neither as accepted nor as refused.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
-		answers, _ := new(Offers).Ask(ctx, server, RevokedKeys{People: some}, accessquery.AccessQuery{})
+		answers, _ := new(Offers).Ask(ctx, server, RevokedKeys{People: some}, rpc.AccessQuery{})
 		offers = append(offers, answers...)
 	}
 	return offers

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
@@ -25,10 +24,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-var routine, again = accessquery.AccessQuery{}, accessquery.AccessQuery{Again: true}
+var routine, again = rpc.AccessQuery{}, rpc.AccessQuery{Again: true}
 
-func proveKeys(keys ...cluster.SSHKey) accessquery.AccessQuery {
-	q := accessquery.AccessQuery{Again: true, IsProof: true}
+func proveKeys(keys ...cluster.SSHKey) rpc.AccessQuery {
+	q := rpc.AccessQuery{Again: true, IsProof: true}
 	for _, k := range keys {
 		q.Keys = append(q.Keys, k.Fingerprint())
 	}
@@ -96,7 +95,7 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 			*list = slices.Insert(*list, 0, cluster.SSHKey{Blob: []byte{kind, byte(count)}})
 		}
 	}
-	want := func(when string, q accessquery.AccessQuery, people, nodes int) []rpc.KeyOffer {
+	want := func(when string, q rpc.AccessQuery, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
 		offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
@@ -202,7 +201,7 @@ func TestUnansweredOffersAreRepeated(t *testing.T) {
 	}
 	var o Offers
 	count := func(again bool) (n int) {
-		o.updateAnswers(t.Context(), lost, accessquery.AccessQuery{Again: again}, func(_ context.Context, due []cluster.SSHKey) outcome {
+		o.updateAnswers(t.Context(), lost, rpc.AccessQuery{Again: again}, func(_ context.Context, due []cluster.SSHKey) outcome {
 			n += len(due)
 			return o.offerKeys(t.Context(), targetList{}, due)
 		})
@@ -223,7 +222,7 @@ func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
 		var lost RevokedKeys
 		answered := make(chan struct{})
 		var offered atomic.Int32
-		countRefused := func(q accessquery.AccessQuery) (refused int) {
+		countRefused := func(q rpc.AccessQuery) (refused int) {
 			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				for _, k := range due {
 					if offered.Add(1); k.Blob[0] < older {
@@ -275,7 +274,7 @@ func TestG4NamedKeyGetsNewAnswer(t *testing.T) {
 		for i := range maxOfferedKeys + 1 {
 			lost.People = append(lost.People, cluster.SSHKey{Blob: []byte{byte(i)}})
 		}
-		ask := func(q accessquery.AccessQuery, answer rpc.KeyOffer) (accepted []rpc.KeyOffer, rounds int) {
+		ask := func(q rpc.AccessQuery, answer rpc.KeyOffer) (accepted []rpc.KeyOffer, rounds int) {
 			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				rounds++
 				for _, k := range due {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/rpc"
 )
 
@@ -24,7 +23,7 @@ func TestG4RefusalByOtherSourceExpires(t *testing.T) {
 
 			var o Offers
 			for range 10 {
-				o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}, HasOtherSource: hasOtherSource}, accessquery.AccessQuery{}, refuse)
+				o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}, HasOtherSource: hasOtherSource}, rpc.AccessQuery{}, refuse)
 				time.Sleep(time.Minute)
 			}
 			if offered != want {

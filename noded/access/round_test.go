@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -114,7 +113,7 @@ func TestLateFailureHidesNoLaterProof(t *testing.T) {
 		}
 		for _, again := range []bool{true, false} {
 			began := time.Now()
-			if got, gaps := o.updateAnswers(t.Context(), lost, accessquery.AccessQuery{Again: again}, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
+			if got, gaps := o.updateAnswers(t.Context(), lost, rpc.AccessQuery{Again: again}, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
 				t.Errorf("after %s: %+v, not checked %+v", time.Since(began), got, gaps)
 			}
 			time.Sleep(2 * lateAnswerTime) // why-sleep: virtual time

@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/restoreplan"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -149,7 +148,7 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	}
 
 	if resumes && atomicfile.Exists(i.cfg.Paths.RecoveryDir()) {
-		return rpc.RecoverReply{Cluster: r.Cluster, Node: r.Name, Restore: &restoreplan.RestoreReport{Interrupted: true}}, nil
+		return rpc.RecoverReply{Cluster: r.Cluster, Node: r.Name, Restore: &rpc.RestoreReport{Interrupted: true}}, nil
 	}
 
 	req := rpc.RefoundRequest{RestoreRequest: *r, Now: i.cfg.Now().UTC()}
@@ -162,7 +161,7 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 		return reply, err
 	}
 	if member != nil && made.Restore != nil {
-		made.Restore.Refusals = append([]restoreplan.RestoreRefusal{{Reason: restoreplan.ReasonMember, Error: member}}, made.Restore.Refusals...)
+		made.Restore.Refusals = append([]rpc.RestoreRefusal{{Reason: rpc.ReasonMember, Error: member}}, made.Restore.Refusals...)
 	}
 
 	reply, err = describeRestore(r, made)

@@ -7,16 +7,16 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/probe"
 	"rolekey/internal/testing/suite"
 	"rolekey/pki"
+	"rolekey/rpc"
 )
 
 // checkProbe does the same as noded probe, and compares the digest with the certificate on the disk.
-func checkProbe(t *testing.T, from, to *Node, kind probe.ProbeCertificate, outcome probe.ProbeOutcome, code cluster.Code) {
+func checkProbe(t *testing.T, from, to *Node, kind rpc.ProbeCertificate, outcome rpc.ProbeOutcome, code cluster.Code) {
 	t.Helper()
 	path := from.at.IdentityCert()
-	if kind == probe.ProbeAsCandidate {
+	if kind == rpc.ProbeAsCandidate {
 		path = from.at.CandidateCert()
 	}
 	text, err := os.ReadFile(path)
@@ -28,10 +28,10 @@ func checkProbe(t *testing.T, from, to *Node, kind probe.ProbeCertificate, outco
 		t.Fatal(err)
 	}
 
-	var got probe.ProbeResult
-	err = from.local.Do(t.Context(), http.MethodPost, probe.ProbePath, probe.LocalProbeRequest{Node: to.Short()}, &got)
-	want := probe.ProbeResult{
-		ProbeTarget: probe.ProbeTarget{Node: to.ID, Name: to.Name},
+	var got rpc.ProbeResult
+	err = from.local.Do(t.Context(), http.MethodPost, rpc.ProbePath, rpc.LocalProbeRequest{Node: to.Short()}, &got)
+	want := rpc.ProbeResult{
+		ProbeTarget: rpc.ProbeTarget{Node: to.ID, Name: to.Name},
 		Certificate: kind,
 		Digest:      cluster.DigestOf(cert.Raw),
 		Outcome:     outcome,
@@ -45,7 +45,7 @@ func checkProbe(t *testing.T, from, to *Node, kind probe.ProbeCertificate, outco
 
 func checkProbeFails(t *testing.T, from *Node, to, want string) {
 	t.Helper()
-	err := from.local.Do(t.Context(), http.MethodPost, probe.ProbePath, probe.LocalProbeRequest{Node: to}, nil)
+	err := from.local.Do(t.Context(), http.MethodPost, rpc.ProbePath, rpc.LocalProbeRequest{Node: to}, nil)
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
@@ -59,17 +59,17 @@ func TestProbeFollowsRole(t *testing.T) {
 		checkProbeFails(t, n, "node9", "not known")
 
 		c.Must(Candidate(n, true))
-		checkProbe(t, n, master, probe.ProbeAsCandidate, probe.ProbeAccepted, "")
-		checkProbe(t, n, n, probe.ProbeAsCandidate, probe.ProbeAccepted, "")
+		checkProbe(t, n, master, rpc.ProbeAsCandidate, rpc.ProbeAccepted, "")
+		checkProbe(t, n, n, rpc.ProbeAsCandidate, rpc.ProbeAccepted, "")
 
 		c.Partition(n)
-		checkProbe(t, n, master, probe.ProbeAsCandidate, probe.ProbeNoAnswer, "")
+		checkProbe(t, n, master, rpc.ProbeAsCandidate, rpc.ProbeNoAnswer, "")
 		c.Heal()
 		c.Settle()
 
 		c.Must(Candidate(n, false))
-		checkProbe(t, n, master, probe.ProbeAsNode, probe.ProbeRefused, cluster.CodeNotInMap)
-		checkProbe(t, n, n, probe.ProbeAsNode, probe.ProbeRefused, cluster.CodeNotInMap)
+		checkProbe(t, n, master, rpc.ProbeAsNode, rpc.ProbeRefused, cluster.CodeNotInMap)
+		checkProbe(t, n, n, rpc.ProbeAsNode, rpc.ProbeRefused, cluster.CodeNotInMap)
 	})
 }
 
@@ -92,6 +92,6 @@ func TestProbeDoesNotFallBack(t *testing.T) {
 		if err := n.Unlock(alice); err != nil {
 			t.Fatal(err)
 		}
-		checkProbe(t, n, c.Master(), probe.ProbeAsCandidate, probe.ProbeAccepted, "")
+		checkProbe(t, n, c.Master(), rpc.ProbeAsCandidate, rpc.ProbeAccepted, "")
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/probe"
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
@@ -110,7 +109,7 @@ func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	}
 }
 
-func printJSON[T rpc.DenyReply | rpc.LocalStatusReply | rpc.JoinReply | leaveReport | probe.ProbeResult](w io.Writer, reply T) error {
+func printJSON[T rpc.DenyReply | rpc.LocalStatusReply | rpc.JoinReply | leaveReport | rpc.ProbeResult](w io.Writer, reply T) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(reply)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/probe"
 	"rolekey/internal/safetext"
+	"rolekey/rpc"
 )
 
 // errNotAccepted makes "noded probe" exit with a failure code. It is not printed, because the command's
@@ -25,8 +25,8 @@ func probeCommand(root *string, std streams) *cobra.Command {
 		Args:              arguments(1, 1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var result probe.ProbeResult
-			err := call(cmd.Context(), *root, http.MethodPost, probe.ProbePath, probe.LocalProbeRequest{Node: args[0]}, &result)
+			var result rpc.ProbeResult
+			err := call(cmd.Context(), *root, http.MethodPost, rpc.ProbePath, rpc.LocalProbeRequest{Node: args[0]}, &result)
 			if err != nil {
 				return fmt.Errorf("probe: %w", err)
 			}
@@ -34,7 +34,7 @@ func probeCommand(root *string, std streams) *cobra.Command {
 			if err := printProbe(std.out, result, asJSON); err != nil {
 				return err
 			}
-			if result.Outcome != probe.ProbeAccepted {
+			if result.Outcome != rpc.ProbeAccepted {
 				return errNotAccepted
 			}
 			return nil
@@ -44,16 +44,16 @@ func probeCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-func printProbe(w io.Writer, r probe.ProbeResult, asJSON bool) error {
+func printProbe(w io.Writer, r rpc.ProbeResult, asJSON bool) error {
 	if asJSON {
 		return printJSON(w, r)
 	}
 
 	fmt.Fprintf(w, "Used this node's %s certificate, digest %s\n", r.Certificate, r.Digest)
 	switch r.Outcome {
-	case probe.ProbeAccepted:
+	case rpc.ProbeAccepted:
 		fmt.Fprintf(w, "%s accepted the call\n", r.Name)
-	case probe.ProbeRefused:
+	case rpc.ProbeRefused:
 		fmt.Fprintf(w, "%s refused the call: %s (%s)\n", r.Name, r.Reason, r.Code)
 	default:
 		fmt.Fprintf(w, "No answer from %s: %s\n", r.Name, r.Reason)

@@ -9,13 +9,12 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/probe"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
 )
 
 func TestProbeReportsOutcome(t *testing.T) {
-	cases := map[probe.ProbeOutcome]struct {
+	cases := map[rpc.ProbeOutcome]struct {
 		err  error
 		code int
 		line string
@@ -30,8 +29,8 @@ func TestProbeReportsOutcome(t *testing.T) {
 		t.Fatal(err)
 	}
 	mux := http.NewServeMux()
-	rpc.HandleLocal(mux, http.MethodPost, probe.ProbePath, func(_ context.Context, r *probe.LocalProbeRequest) (any, error) {
-		return probe.DescribeProbeCall(probe.ProbeTarget{Name: "n2"}, probe.ProbeAsCandidate, nil, cases[probe.ProbeOutcome(r.Node)].err), nil
+	rpc.HandleLocal(mux, http.MethodPost, rpc.ProbePath, func(_ context.Context, r *rpc.LocalProbeRequest) (any, error) {
+		return rpc.DescribeProbeCall(rpc.ProbeTarget{Name: "n2"}, rpc.ProbeAsCandidate, nil, cases[rpc.ProbeOutcome(r.Node)].err), nil
 	})
 	rapitest.ServeUnix(t, at.NodedSock(), mux)
 

@@ -89,8 +89,8 @@ var mentions = []string{
 	// These have their condition in a way that the test cannot follow.
 	"internal/report/finding/unlock.go AdviseUnlock",     // see listReplacedConditions
 	"internal/report/readiness/loss.go ListRestoreSteps", // "then", after the step that erases the state
-	"internal/statecopy/advice.go Advise",                // "without a master" precedes the text
-	"internal/statecopy/advice.go adviseRecoveryOn",      // "only if you trust it; otherwise"
+	"rpc/advice.go Advise",                               // "without a master" precedes the text
+	"rpc/advice.go adviseRecoveryOn",                     // "only if you trust it; otherwise"
 	"noded/check.go addFailedStart",                      // in adviseRejoin
 	"rpc/tier.go",                                        // in readdUnlessCopy
 

@@ -17,8 +17,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/restoreplan"
-	"rolekey/internal/statecopy"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/clusterwide"
@@ -131,13 +129,13 @@ func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply)
 
 	plan.Node = r.Node
 	plan.Version = r.Version
-	plan.Restore = &restoreplan.RestoreReport{}
+	plan.Restore = &rpc.RestoreReport{}
 	late := awaitFollowers(ctx, a, plan)
 	if len(late) == 0 {
 		return printRecovered(a, "The cluster works again", r)
 	}
 
-	warnOfNotFollowing(a, "does not follow", &restoreplan.RestoreReport{NotFollowing: late})
+	warnOfNotFollowing(a, "does not follow", &rpc.RestoreReport{NotFollowing: late})
 	for _, name := range slices.Sorted(maps.Keys(late)) {
 		r.Problems = append(r.Problems, fmt.Sprintf("%s does not follow: %s", name, late[name]))
 	}
@@ -225,7 +223,7 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 
 // printCopies prints how far each candidate's copy of the raft log reaches. It warns if recovering on
 // another node or from a backup might lose fewer changes than recovering here.
-func printCopies(a *core.App, printf func(format string, args ...any), r statecopy.StateCopyReport) {
+func printCopies(a *core.App, printf func(format string, args ...any), r rpc.StateCopyReport) {
 	printf("%s", r.DescribeOwn())
 	for _, p := range r.Peers {
 		switch {

@@ -17,8 +17,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/restoreplan"
-	"rolekey/internal/statecopy"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -129,15 +127,15 @@ func TestPlanNamesConsequences(t *testing.T) {
 
 // TestNoClaimRemovesTheWarning: only a newer log makes the plan point at another candidate.
 func TestNoClaimRemovesTheWarning(t *testing.T) {
-	endAt := func(index uint64) *statecopy.StateCopyEnd {
-		return &statecopy.StateCopyEnd{Map: cluster.Version{Epoch: 1}, Index: index}
+	endAt := func(index uint64) *rpc.StateCopyEnd {
+		return &rpc.StateCopyEnd{Map: cluster.Version{Epoch: 1}, Index: index}
 	}
-	for name, end := range map[string]*statecopy.StateCopyEnd{"silent": nil, "empty": {}, "older": endAt(4), "equal": endAt(5), "newer": endAt(6)} {
+	for name, end := range map[string]*rpc.StateCopyEnd{"silent": nil, "empty": {}, "older": endAt(4), "equal": endAt(5), "newer": endAt(6)} {
 		var out strings.Builder
 		a := &core.App{Out: io.Discard, Err: &out, Notes: io.Discard}
 		printRecovery(a, a.PrintResult, rpc.RecoverReply{
 			Nodes:   []rpc.RecoverNode{{Name: "node2", Role: "master-candidate"}},
-			Revived: rpc.Revived{Copies: &statecopy.StateCopyReport{Own: *endAt(5), Peers: []statecopy.StateCopyPeer{{Name: "node2", End: end}}}},
+			Revived: rpc.Revived{Copies: &rpc.StateCopyReport{Own: *endAt(5), Peers: []rpc.StateCopyPeer{{Name: "node2", End: end}}}},
 		})
 
 		for text, want := range map[string]bool{
@@ -155,7 +153,7 @@ func TestNoClaimRemovesTheWarning(t *testing.T) {
 }
 
 func TestPlanTellsAPIUsersFromPeople(t *testing.T) {
-	for want, p := range map[string]restoreplan.RestorePerson{
+	for want, p := range map[string]rpc.RestorePerson{
 		"API user ops: password":          {Name: "ops", Access: []string{"password"}},
 		"person bob: password; loses SSH": {Name: "bob", Access: []string{"password"}, Lost: []string{"SSH"}},
 	} {

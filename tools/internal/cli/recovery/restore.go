@@ -17,7 +17,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/restoreplan"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/backup"
@@ -141,7 +140,7 @@ func planRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys 
 		return plan, err
 	}
 	if misfit := checkRecoveryKeys(plan, keys); misfit != nil {
-		plan.Restore.Refusals = append(plan.Restore.Refusals, restoreplan.RestoreRefusal{Reason: restoreplan.ReasonRecoveryKey, Error: misfit})
+		plan.Restore.Refusals = append(plan.Restore.Refusals, rpc.RestoreRefusal{Reason: rpc.ReasonRecoveryKey, Error: misfit})
 	}
 	return plan, nil
 }

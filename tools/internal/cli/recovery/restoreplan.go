@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/restoreplan"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
@@ -80,13 +79,13 @@ func warnOfUnconfirmedMap(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	}
 }
 
-func warnOfNotFollowing(a *core.App, verb string, r *restoreplan.RestoreReport) {
+func warnOfNotFollowing(a *core.App, verb string, r *rpc.RestoreReport) {
 	for _, name := range slices.Sorted(maps.Keys(r.NotFollowing)) {
 		a.PrintWarning("WARNING: %s answered, but %s: %s", name, verb, r.NotFollowing[name])
 	}
 }
 
-func describePerson(p restoreplan.RestorePerson) string {
+func describePerson(p rpc.RestorePerson) string {
 	who := "person " + p.Name
 	if p.Name == "" {
 		who = "in a safe"
@@ -96,10 +95,10 @@ func describePerson(p restoreplan.RestorePerson) string {
 		who = "API user " + p.Name
 	}
 
-	if p.Change == restoreplan.RestoreRemoved && isAPIUser {
+	if p.Change == rpc.RestoreRemoved && isAPIUser {
 		return who + ": loses its password, which was changed or removed since"
 	}
-	if p.Change == restoreplan.RestoreRemoved {
+	if p.Change == rpc.RestoreRemoved {
 		return who + ": loses " + strings.Join(p.Lost, ", ")
 	}
 	parts := []string{strings.Join(p.Access, ", ")}
@@ -115,12 +114,12 @@ func describePerson(p restoreplan.RestorePerson) string {
 	return who + ": " + strings.Join(parts, "; ")
 }
 
-func describeNode(n restoreplan.RestoreNode) string {
+func describeNode(n rpc.RestoreNode) string {
 	text := "node " + string(n.Name)
-	if n.Change != restoreplan.RestoreRemoved {
+	if n.Change != rpc.RestoreRemoved {
 		text += ": " + n.Role
 	}
-	if n.Change == restoreplan.RestoreChanged {
+	if n.Change == rpc.RestoreChanged {
 		text += "; its former machine is refused"
 	}
 	return text

@@ -1,5 +1,6 @@
 // Package accessquery defines the parameters with which the master asks a node for its access report.
-package accessquery
+
+package rpc
 
 import "net/url"
 

@@ -1,4 +1,4 @@
-package delta_test
+package rpc_test
 
 import (
 	"bytes"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/rpc/internal/delta"
+	"rolekey/rpc"
 )
 
 func TestSmallChangeMakesSmallDelta(t *testing.T) {
@@ -17,11 +17,11 @@ func TestSmallChangeMakesSmallDelta(t *testing.T) {
 	}
 	base := []byte(strings.Join(objects, ","))
 	next := []byte(strings.Join(slices.Replace(objects, 500, 502, `{"name":"other"}`), ","))
-	d := delta.MakeDelta(base, next)
-	if got, err := delta.ApplyDelta(base, d, len(next)); err != nil || !bytes.Equal(got, next) || len(d) > 50 {
+	d := rpc.MakeDelta(base, next)
+	if got, err := rpc.ApplyDelta(base, d, len(next)); err != nil || !bytes.Equal(got, next) || len(d) > 50 {
 		t.Errorf("a delta of %d bytes gives %d bytes of %d: %v", len(d), len(got), len(next), err)
 	}
-	if _, err := delta.ApplyDelta(base, d, len(next)-1); err == nil {
+	if _, err := rpc.ApplyDelta(base, d, len(next)-1); err == nil {
 		t.Error("a result above the limit is accepted")
 	}
 }
@@ -29,7 +29,7 @@ func TestSmallChangeMakesSmallDelta(t *testing.T) {
 func TestInvalidDeltas(t *testing.T) {
 	huge := "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"
 	for _, d := range []string{"\x80", "\x04a", "\x03", "\x03\x04", "\x0b\x00", huge + "\x01", "\x03" + huge, "\xff" + huge} {
-		if got, err := delta.ApplyDelta([]byte("base"), []byte(d), 100); err == nil {
+		if got, err := rpc.ApplyDelta([]byte("base"), []byte(d), 100); err == nil {
 			t.Errorf("%q gives %q", d, got)
 		}
 	}
@@ -40,10 +40,10 @@ func FuzzRoundTrip(f *testing.F) {
 	f.Add([]byte{}, []byte("}}"))
 	f.Add([]byte("base}"), []byte{3, 0})
 	f.Fuzz(func(t *testing.T, base, next []byte) {
-		if got, err := delta.ApplyDelta(base, delta.MakeDelta(base, next), len(next)); err != nil || !bytes.Equal(got, next) {
+		if got, err := rpc.ApplyDelta(base, rpc.MakeDelta(base, next), len(next)); err != nil || !bytes.Equal(got, next) {
 			t.Errorf("got %q, %v", got, err)
 		}
-		if got, _ := delta.ApplyDelta(base, next, 64); len(got) > 64 {
+		if got, _ := rpc.ApplyDelta(base, next, 64); len(got) > 64 {
 			t.Errorf("arbitrary bytes give a result of %d bytes", len(got))
 		}
 	})

@@ -3,7 +3,8 @@
 // A delta is a sequence of instructions, each of which begins with an unsigned varint n. If n is even,
 // it is followed by n/2 literal bytes to append to the result. If n is odd, it is followed by a second
 // varint, the offset in the base from which to copy n/2 bytes to the result.
-package delta
+
+package rpc
 
 import (
 	"bytes"

@@ -1,7 +1,8 @@
 // Package probe defines the messages of "noded probe", which tests whether a node accepts a call that
 // only master candidates may make. The local daemon that holds the client certificate's private key
 // makes the call, and returns only its outcome.
-package probe
+
+package rpc
 
 import (
 	"errors"

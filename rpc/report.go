@@ -1,6 +1,7 @@
 // Package restoreplan defines the report of a restore from a backup: whether nodes confirmed that the
 // restore starts from the newest candidate map, and who has access in the restored cluster.
-package restoreplan
+
+package rpc
 
 import (
 	"time"

@@ -1,4 +1,4 @@
-package statecopy
+package rpc
 
 import (
 	"strings"

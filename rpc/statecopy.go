@@ -5,7 +5,8 @@
 //
 // What another candidate reports about its copy is an unverified claim. Such a claim never suppresses a
 // warning, and no text supplied by that candidate is shown.
-package statecopy
+
+package rpc
 
 import (
 	"fmt"

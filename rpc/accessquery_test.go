@@ -1,4 +1,4 @@
-package accessquery
+package rpc
 
 import (
 	"net/url"
