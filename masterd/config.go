@@ -19,10 +19,10 @@ import (
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
+	"rolekey/seal/tpm"
 )
 
 // Config holds the settings from masterd.toml, and the dependencies that tests replace.

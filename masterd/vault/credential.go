@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/task"
-	"rolekey/internal/tpm"
 	"rolekey/rpc"
+	"rolekey/seal/tpm"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/task"
-	"rolekey/internal/tpm"
 	"rolekey/seal"
+	"rolekey/seal/tpm"
 )
 
 // sealTimeout is how long a change of the lock key waits for the TPM. It is shorter than the time that

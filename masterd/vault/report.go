@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/tpm"
 	"rolekey/rpc"
+	"rolekey/seal/tpm"
 )
 
 // Timeouts for Report's wait for the TPM. brokenLimit applies if the last check found a problem, so

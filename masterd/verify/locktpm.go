@@ -6,9 +6,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/seal/tpm"
 )
 
 // checkEnrollment reports a candidate whose TPM would not unlock it after a reboot.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm"
+	"rolekey/seal/tpm"
 )
 
 // TestTPMUnits: the units fit the program, and a TPM that refuses does not keep masterd from starting.

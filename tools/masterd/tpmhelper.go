@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm"
+	"rolekey/seal/tpm"
 )
 
 // serveTPM implements --tpm-helper. It answers one request from masterd to seal or unseal a key with

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm"
+	"rolekey/seal/tpm"
 )
 
 // Fault is called with "encrypt" or "decrypt" before each operation, and can delay or fail it.

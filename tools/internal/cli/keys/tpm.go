@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"rolekey/internal/tpm"
 	"rolekey/rpc"
+	"rolekey/seal/tpm"
 	"rolekey/tools/internal/cli/core"
 )
 
