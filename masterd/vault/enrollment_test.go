@@ -17,10 +17,10 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/tpm/tpmtest"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/seal/tpm"
+	"rolekey/seal/tpm/tpmtest"
 )
 
 var (

@@ -15,8 +15,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/internal/tpm/tpmtest"
 	"rolekey/seal/tpm"
+	"rolekey/seal/tpm/tpmtest"
 )
 
 func makeKey(letter string) string {

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/internal/tpm/tpmtest"
+	"rolekey/seal/tpm/tpmtest"
 )
 
 // TestMachinesUnlockWithTPM: an enrolled node needs nobody after a reboot, whatever has changed its
