@@ -10,7 +10,6 @@ import (
 	"strconv"
 
 	"rolekey/cluster"
-	"rolekey/internal/machinekey"
 	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -35,7 +34,7 @@ type keyProof struct {
 }
 
 func newKeyProver(id cluster.UUID, node cluster.NodeID) *keyProver {
-	return &keyProver{claim: machinekey.FormatMachineKeyClaim(id, node), turn: make(chan struct{}, 1), proofs: map[string]keyProof{}}
+	return &keyProver{claim: sshkeys.FormatMachineKeyClaim(id, node), turn: make(chan struct{}, 1), proofs: map[string]keyProof{}}
 }
 
 // newMachineKeysHandler returns the handler that proves which default keys root and the managed
@@ -82,7 +81,7 @@ func (p *keyProver) proveKeys(ctx context.Context, homes ...string) (rpc.Machine
 	}
 
 	for _, home := range homes {
-		for _, name := range machinekey.ListMachineKeyFiles() {
+		for _, name := range sshkeys.ListMachineKeyFiles() {
 			p.proveFile(filepath.Join(home, ".ssh", name), &out)
 		}
 	}
@@ -91,7 +90,7 @@ func (p *keyProver) proveKeys(ctx context.Context, homes ...string) (rpc.Machine
 
 // proveFile adds the key in the file at path to out, or the reason why it cannot be proved.
 func (p *keyProver) proveFile(path string, out *rpc.MachineKeysReply) {
-	text, err := machinekey.ReadMachineKeyFile(path)
+	text, err := sshkeys.ReadMachineKeyFile(path)
 	defer clear(text)
 
 	if err != nil {
@@ -105,7 +104,7 @@ func (p *keyProver) proveFile(path string, out *rpc.MachineKeysReply) {
 
 func (p *keyProver) signOnce(path string, text []byte) keyProof {
 	if digest := cluster.DigestOf(text); p.proofs[path].text != digest {
-		public, signature, err := machinekey.SignMachineKeyClaim(text, p.claim)
+		public, signature, err := sshkeys.SignMachineKeyClaim(text, p.claim)
 		next := keyProof{text: digest, err: err}
 		if signature != nil {
 			next.key = sshkeys.KeyOf(public)

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/machinekey"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
 
 // makeKeyFile returns the text of a private key; nil makes one whose signatures differ each time.
@@ -87,7 +87,7 @@ func TestOnlyKeysThatCanSignAreProved(t *testing.T) {
 			t.Errorf("%s: %+v", name, reply)
 		}
 		for _, k := range reply.Keys {
-			if !machinekey.VerifyMachineKeyClaim(k.Key, machinekey.FormatMachineKeyClaim(id, node), k.Signature) {
+			if !sshkeys.VerifyMachineKeyClaim(k.Key, sshkeys.FormatMachineKeyClaim(id, node), k.Signature) {
 				t.Errorf("%s: the signature is not valid", name)
 			}
 		}

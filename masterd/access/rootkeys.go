@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/machinekey"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
 
 const (
@@ -65,7 +65,7 @@ func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.Machi
 		case out.hasKey(fingerprint):
 		case len(out.Files) == remaining.MaxRootKeys:
 			out.Complete = false
-		case machinekey.VerifyMachineKeyClaim(k.Key, machinekey.FormatMachineKeyClaim(id, node), k.Signature):
+		case sshkeys.VerifyMachineKeyClaim(k.Key, sshkeys.FormatMachineKeyClaim(id, node), k.Signature):
 			out.Files[fingerprint] = quote(k.File)
 		default:
 			out.Complete = false

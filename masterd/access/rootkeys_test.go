@@ -10,7 +10,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/machinekey"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -44,7 +43,7 @@ func (w *keyWorld) sign(name string, text []byte) rpc.MachineKey {
 }
 
 func (w *keyWorld) signFor(i int, name string) rpc.MachineKey {
-	return w.sign(name, machinekey.FormatMachineKeyClaim(w.S.Cluster.UUID, statetest.ID(i)))
+	return w.sign(name, sshkeys.FormatMachineKeyClaim(w.S.Cluster.UUID, statetest.ID(i)))
 }
 
 func (w *keyWorld) claim(i int, keys ...rpc.MachineKey) {
@@ -185,7 +184,7 @@ func TestUnprovedClaimIsNotChecked(t *testing.T) {
 		"junk":               {Key: key, Signature: []byte("junk")},
 		"by another key":     {Key: key, Signature: w.signFor(3, "own").Signature},
 		"of another node":    w.signFor(2, "emergency"),
-		"of another cluster": w.sign("emergency", machinekey.FormatMachineKeyClaim(cluster.NewUUID(), statetest.ID(3))),
+		"of another cluster": w.sign("emergency", sshkeys.FormatMachineKeyClaim(cluster.NewUUID(), statetest.ID(3))),
 		"of another text":    w.sign("emergency", []byte("a login")),
 	} {
 		w.claim(3, k)

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/pubkeys"
-	"rolekey/internal/machinekey"
 	"rolekey/internal/paths"
 	"rolekey/sshkeys"
 )
@@ -26,8 +25,8 @@ type MachineKeys struct {
 func ReadMachineKeys(at paths.Layout, account sshkeys.Account) MachineKeys {
 	m := MachineKeys{blobs: map[string]bool{}, comments: map[string]bool{}}
 	for _, home := range []string{at.RootHome(), account.Home} {
-		for _, name := range machinekey.ListMachineKeyFiles() {
-			if key := machinekey.ReadMachinePublicKey(filepath.Join(home, ".ssh", name)); key != nil {
+		for _, name := range sshkeys.ListMachineKeyFiles() {
+			if key := sshkeys.ReadMachinePublicKey(filepath.Join(home, ".ssh", name)); key != nil {
 				m.blobs[string(key.Marshal())] = true
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/machinekey"
+	"rolekey/sshkeys"
 )
 
 // Identity describes a machine key: an SSH key pair on a node that root's ssh offers by default.
@@ -31,7 +31,7 @@ func FormatClaim(node cluster.Name) []byte {
 }
 
 func (id Identity) isProvedBy(node cluster.Name) bool {
-	return machinekey.VerifyMachineKeyClaim(id.Key, FormatClaim(node), id.Signature)
+	return sshkeys.VerifyMachineKeyClaim(id.Key, FormatClaim(node), id.Signature)
 }
 
 // IsAdmittedBy reports whether an authorized_keys line authorizes id, either by listing its key or by

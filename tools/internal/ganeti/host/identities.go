@@ -11,7 +11,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/pubkeys"
-	"rolekey/internal/machinekey"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
@@ -74,13 +73,13 @@ func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []g
 // the Identity is nil. An error means that no signature could be made; the Identity may still be
 // non-nil.
 func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
-	text, err := machinekey.ReadMachineKeyFile(file)
+	text, err := sshkeys.ReadMachineKeyFile(file)
 	defer clear(text)
 	if err != nil || len(text) == 0 {
 		return nil, err
 	}
 
-	public, signature, err := machinekey.SignMachineKeyClaim(text, ganeti.FormatClaim(self))
+	public, signature, err := sshkeys.SignMachineKeyClaim(text, ganeti.FormatClaim(self))
 	if public == nil {
 		public = readPublicKey(file + ".pub")
 	}

@@ -9,8 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/machinekey"
 	"rolekey/internal/paths"
+	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -27,7 +27,7 @@ type SSHOptions struct {
 // files that ssh offers by default on a machine without Rolekey.
 var (
 	ganetiKeyFiles  = []string{"id_rsa", "id_ecdsa", "id_dsa"}
-	defaultKeyFiles = machinekey.ListMachineKeyFiles()
+	defaultKeyFiles = sshkeys.ListMachineKeyFiles()
 )
 
 // sessionOptions are ssh options that override any settings in root's configuration that would alter

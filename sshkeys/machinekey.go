@@ -2,7 +2,8 @@
 // such as ~/.ssh/id_ed25519. The machine uses the key to sign a claim, a fixed message that identifies
 // the cluster and the node. No fresh challenge is needed, because a machine that could sign once may
 // still have a copy of the key.
-package machinekey
+
+package sshkeys
 
 import (
 	"bytes"

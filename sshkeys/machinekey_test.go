@@ -1,4 +1,4 @@
-package machinekey
+package sshkeys
 
 import (
 	"bytes"
