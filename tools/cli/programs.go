@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/query"
-	"rolekey/tools/internal/cli/auditlog"
+	"rolekey/tools/cli/auditlog"
 	"rolekey/tools/internal/cli/clusterwide"
 	"rolekey/tools/internal/cli/inspect"
 	"rolekey/tools/internal/cli/jobs"
