@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 //testsum:norace each command does one thing at a time, and the story runs them with the detector

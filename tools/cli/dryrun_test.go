@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 func TestDryRunsWithoutAJobChangeNothing(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/keyboard"
 )
 

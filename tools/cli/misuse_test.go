@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 // An error in a command line names what is wrong, but no secret.

@@ -33,8 +33,8 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/clitest"
 )
 
 func TestViaFindsTheMaster(t *testing.T) {

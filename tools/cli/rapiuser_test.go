@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 func rapiMaster(t *testing.T, nodes int) *machine {

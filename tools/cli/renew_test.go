@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/termtest"
 )
 

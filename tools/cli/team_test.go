@@ -20,8 +20,8 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/clitest"
 	"rolekey/tools/internal/cli/people"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/input/recipients/keytest"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/cli/core"
 )
 

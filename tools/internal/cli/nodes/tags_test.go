@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 func TestTagFiles(t *testing.T) {

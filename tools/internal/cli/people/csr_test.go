@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/cli/core"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/cli/core"
 )
 

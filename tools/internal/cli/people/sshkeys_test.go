@@ -14,7 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 	"rolekey/tools/internal/cli/core"
 )
 

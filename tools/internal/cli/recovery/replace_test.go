@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 func TestBackupReplacesNoKey(t *testing.T) {

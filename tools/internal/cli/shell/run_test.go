@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/cli/clitest"
 )
 
 // TestSSHReadsNoConfiguration: ssh gets all settings as arguments, so its configuration has
