@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/clusterwide"
+	"rolekey/tools/cli/clusterwide"
 )
 
 func TestInfo(t *testing.T) {

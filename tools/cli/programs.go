@@ -5,8 +5,7 @@ import (
 
 	"rolekey/masterd/query"
 	"rolekey/tools/cli/auditlog"
-	"rolekey/tools/internal/cli/clusterwide"
-	"rolekey/tools/internal/cli/inspect"
+	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/internal/cli/jobs"
 	"rolekey/tools/internal/cli/keys"
 	"rolekey/tools/internal/cli/listing"
@@ -41,9 +40,9 @@ func Cluster(a *app) *cobra.Command {
 		clusterwide.NewRenameClusterCommand(&a.run),
 		clusterwide.NewDestroyCommand(&a.run),
 		clusterwide.NewRedistConfCommand(&a.run),
-		inspect.NewStatusCommand(&a.run),
-		inspect.NewVerifyCommand(&a.run),
-		inspect.NewRemainingCommand(&a.run),
+		clusterwide.NewStatusCommand(&a.run),
+		clusterwide.NewVerifyCommand(&a.run),
+		clusterwide.NewRemainingCommand(&a.run),
 		keys.NewRenewCommand(&a.run),
 		keys.NewUnlockKeyCommand(&a.run),
 		keys.NewUnlockCommand(&a.run),

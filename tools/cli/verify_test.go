@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/inspect"
+	"rolekey/tools/cli/clusterwide"
 )
 
 // storeVerifyFindings returns a master whose verification has the result true, a log that says
@@ -41,7 +41,7 @@ func TestVerifyOnATerminal(t *testing.T) {
 func TestVerifyDecidesByStoredFindings(t *testing.T) {
 	for severity, want := range map[finding.Severity]int{finding.Warning: ExitOK, finding.Error: ExitFailed, "of a later release": ExitFailed} {
 		r := storeVerifyFindings(t, severity).run(Cluster, "verify", "--json")
-		var report inspect.VerifyReport
+		var report clusterwide.VerifyReport
 		if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 			t.Fatal(err, r)
 		}
@@ -70,11 +70,11 @@ func TestVerify(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep inspect.VerifyReport
+	var rep clusterwide.VerifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || r.code != ExitFailed || rep.OK {
 		t.Fatalf("%v: %+v", err, r)
 	}
-	if want := (inspect.VerifyRow{Level: "ERROR", Code: "ENODESSH", Object: "node", Name: "node2.lab.test", Text: "it: broke", Remedy: "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
+	if want := (clusterwide.VerifyRow{Level: "ERROR", Code: "ENODESSH", Object: "node", Name: "node2.lab.test", Text: "it: broke", Remedy: "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
 		t.Errorf("findings: %+v", rep.Errors)
 	}
 }
@@ -98,7 +98,7 @@ func TestVerifyQuiet(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep inspect.VerifyReport
+	var rep clusterwide.VerifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || !slices.Equal(rep.Summary, []string{"1 error on 1 node: node2, 1 warning."}) {
 		t.Errorf("%v: %+v", err, r)
 	}

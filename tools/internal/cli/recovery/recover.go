@@ -18,8 +18,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
+	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/clusterwide"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/keyinput"
 )

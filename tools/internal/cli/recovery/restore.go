@@ -22,7 +22,7 @@ import (
 	"rolekey/masterd/backup"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/clusterwide"
+	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/keyinput"

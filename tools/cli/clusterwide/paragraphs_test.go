@@ -1,4 +1,4 @@
-package inspect
+package clusterwide
 
 import (
 	"encoding/json"
