@@ -13,9 +13,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/optionrules"
 	"rolekey/tools/internal/sessionkey"
@@ -91,7 +89,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SetErr(a.run.Err)
 	a.run.AddConnectionFlags(cmd.PersistentFlags())
 	// This cannot fail: the flag exists and has no completion function yet.
-	_ = cmd.RegisterFlagCompletionFunc("profile", complete.ListProfiles)
+	_ = cmd.RegisterFlagCompletionFunc("profile", core.ListProfiles)
 	cmd.SetFlagErrorFunc(explainFlagError)
 
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
@@ -99,7 +97,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 			return nil
 		}
 
-		if err := flagvalue.CheckWords(c); err != nil {
+		if err := core.CheckWords(c); err != nil {
 			return err
 		}
 		if err := optionrules.CheckOptions(c, a.run.Args); err != nil {

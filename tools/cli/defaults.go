@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // defaultsVar maps a command to the environment variable that holds its default arguments. All these

@@ -3,7 +3,7 @@ package cli
 import (
 	"io"
 
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // Exit codes.

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // Help, version and completion work on every machine. Every command has a description and

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
-	"rolekey/tools/internal/cli/listing"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -117,8 +117,8 @@ func TestListFields(t *testing.T) {
 	if got := m.want(Node, "list-fields"); strings.Count(got, "\n") != len(query.Nodes.Fields)+1 {
 		t.Errorf("%s", got)
 	}
-	var list []listing.FieldReport
-	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (listing.FieldReport{Name: "tags", Type: "other", Title: "Tags", Description: "Tags"}) {
+	var list []core.FieldReport
+	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (core.FieldReport{Name: "tags", Type: "other", Title: "Tags", Description: "Tags"}) {
 		t.Errorf("%v", list)
 	}
 	r := m.run(Job, "list-fields", "--no-headers", "--separator=|", "colour")

@@ -9,8 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 )
 
@@ -92,7 +91,7 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 	if !cmd.HasSubCommands() {
 		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
 		addGanetiOptions(cmd)
-		complete.AddCompletion(&a.run, cmd)
+		core.AddCompletion(&a.run, cmd)
 		return
 	}
 

@@ -6,9 +6,9 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/tools/cli/auditlog"
 	"rolekey/tools/cli/clusterwide"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/cli/jobs"
 	"rolekey/tools/internal/cli/keys"
-	"rolekey/tools/internal/cli/listing"
 	"rolekey/tools/internal/cli/nodes"
 	"rolekey/tools/internal/cli/people"
 	"rolekey/tools/internal/cli/recovery"
@@ -85,7 +85,7 @@ func Job(a *app) *cobra.Command {
 		jobs.NewCancelCommand(&a.run),
 		jobs.NewArchiveCommand(&a.run),
 		jobs.NewAutoarchiveCommand(&a.run),
-		listing.NewListFieldsCommand(&a.run, query.Jobs, "job"),
+		core.NewListFieldsCommand(&a.run, query.Jobs, "job"),
 	)
 	return cmd
 }
@@ -101,7 +101,7 @@ func Node(a *app) *cobra.Command {
 	}
 
 	cmd.AddCommand(
-		listing.NewListFieldsCommand(&a.run, query.Nodes, "node"),
+		core.NewListFieldsCommand(&a.run, query.Nodes, "node"),
 		nodes.NewAddCommand(&a.run),
 		nodes.NewListNodesCommand(&a.run),
 		nodes.NewNodeInfoCommand(&a.run),

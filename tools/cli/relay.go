@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/sessionkey"
 )

@@ -69,7 +69,7 @@ var mentions = []string{
 	"noded/enroll/installer.go refuseOtherInterrupted",
 	"noded/enroll/restore.go discardRestore",
 	"tools/cli/misuse.go",
-	"tools/internal/cli/core/onmaster.go CheckOnMaster",
+	"tools/cli/core/onmaster.go CheckOnMaster",
 	"tools/internal/cli/jobs/overview.go nameCommand",
 	"tools/internal/cli/nodes/add.go printAdmission",
 

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )

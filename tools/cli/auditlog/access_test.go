@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 func TestAccessOfManyNodesIsGrouped(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"rolekey/internal/report/audit"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // placeholder matches a field of a template, or an optional part. Optional parts do not nest.

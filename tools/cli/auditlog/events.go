@@ -17,8 +17,7 @@ import (
 	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 	"rolekey/tools/internal/suggest"
@@ -69,7 +68,7 @@ func NewCommand(a *core.App) *cobra.Command {
 	c.table.AddFlags(cmd)
 
 	// Only commands without subcommands get their completions automatically.
-	complete.AddCompletion(a, cmd)
+	core.AddCompletion(a, cmd)
 	// This cannot fail: the flag exists and has no completion function yet.
 	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(core.ToStrings(listActs()), cobra.ShellCompDirectiveNoFileComp))
 

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // machine is the machine on which the command runs. The command reads its logs directly if the master

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

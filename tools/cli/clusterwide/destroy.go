@@ -8,8 +8,8 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
 )

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 // NewGetMasterCommand returns the command "gnt-cluster getmaster".

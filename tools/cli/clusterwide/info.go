@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

@@ -16,11 +16,9 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/checkreport"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/keyinput"
 )
 
 // masterReadyTimeout is how long "gnt-cluster init" waits for the new cluster's master to become ready.
@@ -57,7 +55,7 @@ func NewInitCommand(a *core.App) *cobra.Command {
 				return err
 			}
 
-			to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, cmd.InOrStdin(), a.Now())
+			to, err := core.ReadRecipientKeys("recovery-recipient", f.recipients, cmd.InOrStdin(), a.Now())
 			if err != nil {
 				return err
 			}
@@ -96,13 +94,13 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 		}
 	}
 
-	if req.Cluster, err = flagvalue.ParseName(name); err != nil {
+	if req.Cluster, err = core.ParseName(name); err != nil {
 		return req, err
 	}
-	if req.Node, err = flagvalue.ParseName(f.node); err != nil {
+	if req.Node, err = core.ParseName(f.node); err != nil {
 		return req, err
 	}
-	if req.Addresses, err = flagvalue.ParseAddresses(f.addresses); err != nil {
+	if req.Addresses, err = core.ParseAddresses(f.addresses); err != nil {
 		return req, err
 	}
 
@@ -110,7 +108,7 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 	return req, err
 }
 
-func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyinput.RecipientKeys) error {
+func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to core.RecipientKeys) error {
 	node := a.Client.NewNodedClient()
 	defer node.Close()
 
@@ -128,7 +126,7 @@ func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyin
 	}
 
 	if reply.RecoveryFile != "" {
-		keyinput.NoteRecoveryReaders(a, to, reply.RecoveryFile)
+		core.NoteRecoveryReaders(a, to, reply.RecoveryFile)
 		a.PrintWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
 	}
 

@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -66,7 +65,7 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 		{
 			Key: "Lease",
 			Value: fmt.Sprintf("%s for RPC (%s afterwards), %s for SSH keys",
-				flagvalue.FormatSeconds(m.LeaseSeconds), m.Policy, flagvalue.FormatSeconds(m.SSHLease)),
+				core.FormatSeconds(m.LeaseSeconds), m.Policy, core.FormatSeconds(m.SSHLease)),
 		},
 		{Key: "SSH reach", Value: string(m.SSHReach)},
 		{Key: "Recovery", Value: describeRecovery(m.Recovery)},

@@ -10,8 +10,7 @@ import (
 	"rolekey/cluster/settings"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/cli/keys"
 	"rolekey/tools/internal/jobend"
 )
@@ -26,7 +25,7 @@ type clusterChange struct {
 func NewModifyClusterCommand(a *core.App) *cobra.Command {
 	var c clusterChange
 	var lock keys.LockFlags
-	var s jobrun.Submission
+	var s core.Submission
 
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify",
@@ -84,14 +83,14 @@ var errNoChange = core.UsageErrorf("Please give at least one of the parameters."
 // clusterModified is the JSON output for a change of the cluster that may revoke access. It extends
 // ClusterChanged with the revoked access that may still work.
 type clusterModified struct {
-	jobrun.ClusterChanged
+	core.ClusterChanged
 	Remaining remaining.List `json:"remaining,omitzero"`
 }
 
 // changeCluster submits a job that changes the whole cluster.
-func changeCluster(ctx context.Context, a *core.App, s jobrun.Submission, path string, body any) error {
-	return jobrun.RunJob(ctx, a, s, http.MethodPut, path, body, func(e *jobend.Ending) error {
-		e.JSON = clusterModified{jobrun.DescribeClusterChange(e.Job), e.Job.Remaining}
+func changeCluster(ctx context.Context, a *core.App, s core.Submission, path string, body any) error {
+	return core.RunJob(ctx, a, s, http.MethodPut, path, body, func(e *jobend.Ending) error {
+		e.JSON = clusterModified{core.DescribeClusterChange(e.Job), e.Job.Remaining}
 		return nil
 	})
 }

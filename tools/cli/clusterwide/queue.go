@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // NewQueueCommand returns the command "gnt-cluster queue".

@@ -5,14 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
 // NewRedistConfCommand returns the command "gnt-cluster redist-conf".
 func NewRedistConfCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	var force bool
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -23,10 +22,10 @@ func NewRedistConfCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path := "/2/redistribute-config"
 			if force {
-				path = jobrun.AppendQuery(path, "even-if-drained=1")
+				path = core.AppendQuery(path, "even-if-drained=1")
 			}
-			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil, func(e *jobend.Ending) error {
-				e.JSON = jobrun.DescribeClusterChange(e.Job)
+			return core.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil, func(e *jobend.Ending) error {
+				e.JSON = core.DescribeClusterChange(e.Job)
 				return nil
 			})
 		},

@@ -13,8 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -127,7 +126,7 @@ func newDismissCommand(a *core.App) *cobra.Command {
 		Args:    core.ArgsBetween(1, math.MaxInt),
 		RunE:    func(cmd *cobra.Command, ids []string) error { return dismissEntries(cmd.Context(), a, ids, dryRun) },
 	})
-	cmd.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchRemainingIDs)
+	cmd.ValidArgsFunction = core.CompleteFromCluster(a, core.FetchRemainingIDs)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be dismissed, but change nothing")
 	return cmd
 }

@@ -6,15 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 )
 
 // NewRenameClusterCommand returns the command "gnt-cluster rename".
 func NewRenameClusterCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	var force bool
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -23,7 +21,7 @@ func NewRenameClusterCommand(a *core.App) *cobra.Command {
 		Example: "  gnt-cluster rename cluster2.example.org",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, err := flagvalue.ParseName(args[0])
+			name, err := core.ParseName(args[0])
 			if err != nil {
 				return err
 			}

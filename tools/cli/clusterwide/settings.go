@@ -12,8 +12,7 @@ import (
 	"rolekey/cluster/settings"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -41,15 +40,15 @@ func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
 		flags.IntVarP(&f.number, s.Flag, s.Shorthand, int(first.Number), s.Help)
 	case settings.Duration, settings.Days:
 		f.duration = first.Duration()
-		flags.VarP(flagvalue.DurationFlag{To: &f.duration}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(core.DurationFlag{To: &f.duration}, s.Flag, s.Shorthand, s.Help)
 	case settings.Word:
 		f.text = first.Word
-		flags.VarP(flagvalue.WordFlag{To: &f.text, Words: flagvalue.JoinWords(s), Empty: forInit && s.MayBeEmpty}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(core.WordFlag{To: &f.text, Words: core.JoinWords(s), Empty: forInit && s.MayBeEmpty}, s.Flag, s.Shorthand, s.Help)
 	case settings.Switch:
 		if forInit {
 			f.on = new(first.Word == settings.Yes)
 		}
-		flags.VarP(flagvalue.SwitchFlag{To: &f.on}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(core.SwitchFlag{To: &f.on}, s.Flag, s.Shorthand, s.Help)
 	case settings.Text:
 		flags.StringVarP(&f.text, s.Flag, s.Shorthand, "", s.Help)
 	}
@@ -59,7 +58,7 @@ func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
 func (f *settingFlag) parseValue() (settings.Value, error) {
 	switch s := f.setting; {
 	case s.IsDuration():
-		n, err := flagvalue.WholeSeconds(s.Flag, f.duration)
+		n, err := core.WholeSeconds(s.Flag, f.duration)
 		return settings.Value{Number: int64(n)}, err
 	case s.IsMinimum && f.number == 0:
 		// Reject zero here, because the daemon would read a zero in the request as "use the default".
@@ -107,7 +106,7 @@ func (flags settingFlags) fillModifyRequest(given func(string) bool, m *wire.Clu
 	}
 
 	if m.SSHKeyType != nil {
-		if _, err := flagvalue.ParseKeySpec(*m.SSHKeyType, flags.findFlag(settings.SSHKeyBits).number); err != nil {
+		if _, err := core.ParseKeySpec(*m.SSHKeyType, flags.findFlag(settings.SSHKeyBits).number); err != nil {
 			return err
 		}
 	}
@@ -126,7 +125,7 @@ func (flags settingFlags) fillInitRequest(req *rpc.InitRequest) error {
 		settings.WriteSparse(f.setting, req, v)
 	}
 
-	key, err := flagvalue.ParseKeySpec(req.SSHSettings().KeyType, req.SSHKeyBits)
+	key, err := core.ParseKeySpec(req.SSHSettings().KeyType, req.SSHKeyBits)
 	if err != nil {
 		return err
 	}
@@ -176,7 +175,7 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 		// The state has no value for a setting that has never been changed from its default.
 		item.Value = int(cmp.Or(v.Number, s.Default.Number))
 	case settings.Duration:
-		item.Value = flagvalue.FormatSeconds(uint32(v.Number))
+		item.Value = core.FormatSeconds(uint32(v.Number))
 	case settings.Days:
 		item.Value = output.FormatDuration(v.Duration())
 	case settings.Switch:

@@ -16,8 +16,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
 

@@ -15,8 +15,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
@@ -50,7 +49,7 @@ type VerifyReport struct {
 //
 // The fields Errors, Warnings and Repaired are copied from the job's log, which also lists problems
 // that a repair has since fixed. The log therefore affects r.OK only if the job has stored no findings.
-func (r *VerifyReport) addOutcome(j *jobrun.JobState, repaired bool) {
+func (r *VerifyReport) addOutcome(j *core.JobState, repaired bool) {
 	found := j.Findings
 	if found == nil {
 		found = textform.ParseVerifyLog(r.Lines)
@@ -140,7 +139,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 
 	now := output.NewScreen(a.Notes)
-	state, err := jobrun.AwaitJob(cmd.Context(), a, r.Job, jobrun.JobFollower{
+	state, err := core.AwaitJob(cmd.Context(), a, r.Job, core.JobFollower{
 		Line: func(l wire.LogEntry) {
 			now.ClearStatus()
 			r.Lines = append(r.Lines, l.Text)
@@ -149,7 +148,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 			}
 		},
 		Progress: func(wire.Progress) {},
-		Update:   jobrun.NewFollower(now, r.Job).Update,
+		Update:   core.NewFollower(now, r.Job).Update,
 	})
 
 	if err == nil {
@@ -216,7 +215,7 @@ func (r *VerifyReport) formatLine(l wire.LogEntry, quiet bool) string {
 	case r.log.InSummary:
 		return strings.TrimSpace(l.Text)
 	}
-	return jobrun.FormatLogTime(l.Time) + " " + l.Text
+	return core.FormatLogTime(l.Time) + " " + l.Text
 }
 
 // refreshGanetiReport updates the stored comparison between this cluster and the Ganeti cluster on the

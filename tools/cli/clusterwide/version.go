@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

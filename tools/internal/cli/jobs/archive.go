@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // NewArchiveCommand returns the command "gnt-job archive".

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/output"
 )

@@ -8,8 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/listing"
+	"rolekey/tools/cli/core"
 )
 
 // jobGroups lists the flags that select jobs by status, such as --pending, with the statuses that each
@@ -29,7 +28,7 @@ var jobGroups = []struct {
 
 // NewListJobsCommand returns the command "gnt-job list".
 func NewListJobsCommand(a *core.App) *cobra.Command {
-	l := &listing.ListOptions[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
+	l := &core.ListOptions[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
 	for _, f := range query.Jobs.Fields {
 		l.Object = append(l.Object, f.Name)
 	}
@@ -41,7 +40,7 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 		Example: "  gnt-job list\n  gnt-job list --running --pending\n  gnt-job list -o +received_ts,end_ts\n" +
 			"  gnt-job list -F 'summary =~ m/node3/ and end_ts > \"2026-11-22T00:00:00Z\"'",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
+			if l.Filter == "" && len(args) == 1 && core.IsFilter(args[0]) {
 				l.Filter = args[0]
 				args = nil
 			}

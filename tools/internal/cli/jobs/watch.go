@@ -13,9 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -43,14 +41,14 @@ func NewWatchCommand(a *core.App) *cobra.Command {
 					s.PrintLine(fmt.Sprintf("Job %d:", id))
 				}
 				defer s.ClearStatus()
-				return watchJob(cmd.Context(), a, id, jobrun.NewFollower(s, id))
+				return watchJob(cmd.Context(), a, id, core.NewFollower(s, id))
 			})
 		},
 	})
 }
 
 // watchJob displays a job through f until it has finished, and then reports its outcome.
-func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.JobFollower) error {
+func watchJob(ctx context.Context, a *core.App, id int64, f core.JobFollower) error {
 	state, err := awaitKnown(ctx, a, id, f)
 	if err != nil {
 		return err
@@ -69,10 +67,10 @@ func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.JobFollower) 
 	return a.End(ctx, e)
 }
 
-// awaitKnown is like jobrun.AwaitJob, but returns a plain "Job N not found" error if the job does not
+// awaitKnown is like core.AwaitJob, but returns a plain "Job N not found" error if the job does not
 // exist.
-func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.JobFollower) (jobrun.JobState, error) {
-	state, err := jobrun.AwaitJob(ctx, a, id, f)
+func awaitKnown(ctx context.Context, a *core.App, id int64, f core.JobFollower) (core.JobState, error) {
+	state, err := core.AwaitJob(ctx, a, id, f)
 	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
 		return state, noJob(id)
 	}
@@ -141,14 +139,14 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 		},
 	}
 
-	cmd.Flags().Var(flagvalue.DurationFlag{To: &timeout}, "timeout", "give up after this time, such as 30s or 5m (default: no limit)")
+	cmd.Flags().Var(core.DurationFlag{To: &timeout}, "timeout", "give up after this time, such as 30s or 5m (default: no limit)")
 	return cmd
 }
 
 // waitSilently waits until a job has finished, without printing its progress. A failed job is reported
 // only through the exit code.
 func waitSilently(ctx context.Context, a *core.App, id int64) error {
-	silent := jobrun.JobFollower{Line: func(wire.LogEntry) {}, Progress: func(wire.Progress) {}}
+	silent := core.JobFollower{Line: func(wire.LogEntry) {}, Progress: func(wire.Progress) {}}
 	state, err := awaitKnown(ctx, a, id, silent)
 	switch {
 	case err != nil:
@@ -177,11 +175,11 @@ type watchedEnd struct {
 }
 
 // followJSON returns a Follower that prints each message of a job as a JSON object on its own line.
-func followJSON(a *core.App, id int64) jobrun.JobFollower {
-	return jobrun.JobFollower{
+func followJSON(a *core.App, id int64) core.JobFollower {
+	return core.JobFollower{
 		Line:     func(l wire.LogEntry) { printLine(a, watchedLine{id, l.Time.Time().UTC(), l.Text}) },
 		Progress: func(p wire.Progress) { printLine(a, watchedLine{id, p.Time.UTC(), p.Text}) },
-		Update: func(j *jobrun.JobState) {
+		Update: func(j *core.JobState) {
 			if j.IsFinished() {
 				printLine(a, watchedEnd{id, j.Status, append([]wire.Unreachable{}, j.Unreachable...), j.Err, j.Remaining, j.ListFindings()})
 			}

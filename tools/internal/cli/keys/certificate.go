@@ -9,8 +9,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 // ownCertificate is a server certificate for the remote API that the administrator supplies.

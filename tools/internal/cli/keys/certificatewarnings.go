@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // fetchClusterNames returns the names and addresses at which clients may reach the remote API,

@@ -16,10 +16,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/keyboard"
 )
@@ -34,7 +31,7 @@ type LockFlags struct {
 // AddFlags adds the flags to a command.
 func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.Var(flagvalue.SwitchFlag{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
+	s.Var(core.SwitchFlag{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
 	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or SSH private key, to prove that you can unlock (- for standard input)")
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
@@ -55,7 +52,7 @@ func (f *LockFlags) CheckFlags(others bool) error {
 
 // lockChanged is the JSON output of a command that changes autolock or the unlock key.
 type lockChanged struct {
-	jobrun.ClusterChanged
+	core.ClusterChanged
 	NotLocked []cluster.Name `json:"not_locked"` // nodes that have not yet applied the change to their disks
 	Remaining remaining.List `json:"remaining"`
 	Waiting   []string       `json:"waiting,omitempty"` // unfinished CA rotations
@@ -63,7 +60,7 @@ type lockChanged struct {
 
 // ChangeLock turns autolock on or off. To turn it on, the user must first prove that they will be able
 // to unlock the candidates.
-func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFlags) error {
+func ChangeLock(ctx context.Context, a *core.App, s core.Submission, f LockFlags) error {
 	body := wire.LockSet{On: f.On}
 	// A dry run does not prompt the user to prove that they can unlock the candidates. It checks the
 	// proof only if --identity or --proof is given.
@@ -86,9 +83,9 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 
 // putLock runs the job that changes autolock or the unlock key. The output lists the nodes that have
 // not yet applied the change to their disks.
-func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.LockSet) error {
-	return jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
-		e.JSON = lockChanged{jobrun.DescribeClusterChange(e.Job), jobrun.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
+func putLock(ctx context.Context, a *core.App, s core.Submission, body wire.LockSet) error {
+	return core.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
+		e.JSON = lockChanged{core.DescribeClusterChange(e.Job), core.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
 		if body.On != nil && *body.On && !s.DryRun {
 			a.PrintNote("Autolock is on. After a reboot, a master candidate waits for a person, unless its TPM is enrolled.")
 		}
@@ -152,7 +149,7 @@ func ownerOf(m wire.LockMessage) string {
 // decryptOne finds the message that is encrypted to the private key in the given file, and returns the
 // code in that message.
 func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, error) {
-	key, err := keyinput.ReadIdentity(a, file)
+	key, err := core.ReadIdentity(a, file)
 	if err != nil {
 		return "", err
 	}

@@ -9,9 +9,7 @@ import (
 	"rolekey/cluster/settings"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/jobend"
 )
@@ -19,7 +17,7 @@ import (
 // renewFlags are the flags of gnt-cluster renew-crypto.
 type renewFlags struct {
 	wire.Renew
-	jobrun.Submission
+	core.Submission
 	all, force, verbose   bool
 	kind                  string
 	bits                  int
@@ -29,7 +27,7 @@ type renewFlags struct {
 
 // NewRenewCommand returns the command "gnt-cluster renew-crypto".
 func NewRenewCommand(a *core.App) *cobra.Command {
-	f := renewFlags{Submission: jobrun.Submission{Plain: true}}
+	f := renewFlags{Submission: core.Submission{Plain: true}}
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "renew-crypto",
 		Short: "Replace keys and certificates without stopping the cluster",
@@ -52,7 +50,7 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "replace the cluster's certificate authority and the certificates of all nodes")
 	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "replace the certificates and keys of the nodes")
 	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "replace the SSH keys of the master candidates")
-	s.Var(flagvalue.WordFlag{To: &f.kind, Words: flagvalue.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
+	s.Var(core.WordFlag{To: &f.kind, Words: core.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
 	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: key size in bits")
 	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "replace the remote API's certificates with new ones from the cluster's CA")
 	s.StringVar(&f.certFile, "rapi-certificate", "", "install your own certificate for the remote API: a PEM file with its chain and key")
@@ -175,7 +173,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	}
 	if given("ssh-key-type") {
 		f.SSHKeyType = &f.kind
-		_, err := flagvalue.ParseKeySpec(f.kind, f.bits)
+		_, err := core.ParseKeySpec(f.kind, f.bits)
 		return err
 	}
 	return nil
@@ -259,14 +257,14 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *ownCertifica
 		return a.End(ctx, jobend.Ending{JSON: out, Findings: findings, DryRun: f.DryRun})
 	}
 
-	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
 		out.Job = &e.Job.ID
 		out.Unreachable = e.Job.Unreachable
 		out.Remaining = e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
 		e.Findings = append(e.Findings, findings...)
-		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
+		if !core.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
 			e.Result = f.describeSuccess()
 			e.Quiet = true
 		}

@@ -8,8 +8,7 @@ import (
 
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/cli/jobs"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
@@ -103,7 +102,7 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 		}
 	}
 
-	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewPlainFollower(a, j.ID))
+	state, err := core.AwaitJob(ctx, a, j.ID, core.NewPlainFollower(a, j.ID))
 	switch {
 	case err != nil || state.Status == "canceled":
 	case state.Status == "success":
@@ -120,8 +119,8 @@ func resumeRenewal(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
-	return jobrun.FollowJob(ctx, a, jobrun.Submission{Plain: true}, j.ID, func(e *jobend.Ending) error {
-		jobrun.ShortenEnding(a, e)
+	return core.FollowJob(ctx, a, core.Submission{Plain: true}, j.ID, func(e *jobend.Ending) error {
+		core.ShortenEnding(a, e)
 		return nil
 	})
 }

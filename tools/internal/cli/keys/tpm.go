@@ -7,7 +7,7 @@ import (
 
 	"rolekey/rpc"
 	"rolekey/seal/tpm"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // enrollTPM asks the local masterd to encrypt its lock key with the TPM, so that this node unlocks

@@ -15,9 +15,8 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -52,7 +51,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 			}
 			return unlockNodes(cmd.Context(), a, args, u)
 		},
-		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchNodeNames),
+		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchNodeNames),
 	}
 
 	f := cmd.Flags()

@@ -14,8 +14,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 // NewUnlockKeyCommand returns the command "gnt-cluster unlock-key".
@@ -74,7 +73,7 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	}
 	a.PrintWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
 
-	err = putLock(ctx, a, jobrun.Submission{}, wire.LockSet{Shared: key.Recipient().String()})
+	err = putLock(ctx, a, core.Submission{}, wire.LockSet{Shared: key.Recipient().String()})
 	if pending := (*core.ExitError)(nil); err != nil && (!errors.As(err, &pending) || pending.Code != core.ExitPending) {
 		warnIfUnused(a, err)
 	}

@@ -15,8 +15,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/seal"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/output"
 )
@@ -52,7 +51,7 @@ func addUnlockers(err error, remarks string) error {
 func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) error {
 	open := func(ctx context.Context, copies []string) (cluster.Secret, error) { return openWithGPG(ctx, a, copies) }
 	if u.identity != "" {
-		key, err := keyinput.ReadIdentity(a, u.identity)
+		key, err := core.ReadIdentity(a, u.identity)
 		if err != nil {
 			return err
 		}
@@ -61,7 +60,7 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 			text, err := key.DecryptFile(copies)
 			switch {
 			case !errors.Is(err, recipients.ErrOtherIdentity):
-			case slices.ContainsFunc(copies, keyinput.IsPGP):
+			case slices.ContainsFunc(copies, core.IsPGP):
 				err = otherKeyError("its lock key is not encrypted to this identity; for an OpenPGP key, leave out --identity")
 			default:
 				err = otherKeyError("its lock key is not encrypted to this identity")
@@ -211,10 +210,10 @@ func splitArmoredFiles(text string) (files []string) {
 func openWithGPG(ctx context.Context, a *core.App, files []string) (cluster.Secret, error) {
 	said := "its lock key is not encrypted to an OpenPGP key: give --identity FILE, your age identity or SSH private key"
 	for _, file := range files {
-		if !keyinput.IsPGP(file) {
+		if !core.IsPGP(file) {
 			continue
 		}
-		plain, err := keyinput.DecryptWithGPG(ctx, []byte(file))
+		plain, err := core.DecryptWithGPG(ctx, []byte(file))
 		if err == nil {
 			return cluster.NewSecret(plain), nil
 		}

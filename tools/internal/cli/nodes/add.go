@@ -20,10 +20,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -32,7 +29,7 @@ import (
 func NewAddCommand(a *core.App) *cobra.Command {
 	var req wire.Admit
 	var at addressOptions
-	var s jobrun.Submission
+	var s core.Submission
 	ttl := time.Hour
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -47,7 +44,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 			if !req.Readd || len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return complete.CompleteFromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+			return core.CompleteFromCluster(a, core.FetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := buildAdmitRequest(&req, at, args[0], ttl); err != nil {
@@ -65,10 +62,10 @@ func NewAddCommand(a *core.App) *cobra.Command {
 
 	f := cmd.Flags()
 	at.addFlags(f, "require the node to join from this address and to use it (repeatable)")
-	f.Var(flagvalue.DurationFlag{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
+	f.Var(core.DurationFlag{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
 	f.BoolVar(&req.Readd, "readd", false, "add a node again after its machine was reinstalled; the join replaces the node's old keys")
-	f.Var(flagvalue.SwitchFlag{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
-	f.Var(flagvalue.SwitchFlag{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
+	f.Var(core.SwitchFlag{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
+	f.Var(core.SwitchFlag{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
 	f.BoolVar(&s.DryRun, "dry-run", false, "check the name and show what would be done, but create no token and change nothing")
 	s.AddRotateFlag(cmd)
@@ -77,7 +74,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 
 // buildAdmitRequest copies the flags into a request.
 func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time.Duration) error {
-	name, err := flagvalue.ParseName(node)
+	name, err := core.ParseName(node)
 	if address, notAddress := netip.ParseAddr(node); err != nil && notAddress == nil {
 		return core.UsageErrorf("A node needs a name, and %s is an address. Give both: gnt-node add NAME --address %s", address, address)
 	}
@@ -85,7 +82,7 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 		return err
 	}
 
-	life, err := flagvalue.WholeSeconds("ttl", ttl)
+	life, err := core.WholeSeconds("ttl", ttl)
 	if err != nil {
 		return err
 	}
@@ -98,12 +95,12 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 
 	req.Name = name
 	req.TTLSeconds = int64(life)
-	if req.Addresses, err = flagvalue.ParseAddresses(at.addresses); err != nil {
+	if req.Addresses, err = core.ParseAddresses(at.addresses); err != nil {
 		return err
 	}
 
 	if at.secondary != "" {
-		second, err := flagvalue.ParseAddresses([]string{at.secondary})
+		second, err := core.ParseAddresses([]string{at.secondary})
 		if err != nil {
 			return err
 		}
@@ -127,7 +124,7 @@ type AddReport struct {
 	Remaining remaining.List `json:"remaining,omitempty"`
 }
 
-func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.Admit) error {
+func admitNode(ctx context.Context, a *core.App, s core.Submission, req wire.Admit) error {
 	if err := checkKnown(ctx, a, &req); err != nil {
 		return err
 	}
@@ -140,7 +137,7 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 	if req.Readd {
 		warnOfOwnKey(ctx, a, s, string(req.Name))
 		s.Plain = true
-		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
+		return core.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
 
 	var e jobend.Ending
@@ -300,7 +297,7 @@ func warnOfTwoCandidates(a *core.App, o wire.VoterOutlook, joining cluster.Name)
 	if o.Policy == cluster.PolicyBestEffort {
 		stale = "continue with the map that they have"
 	}
-	a.PrintNote("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, flagvalue.FormatSeconds(o.LeaseSeconds), stale)
+	a.PrintNote("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, core.FormatSeconds(o.LeaseSeconds), stale)
 
 	if o.Recovery {
 		a.PrintNote("  If %s is lost for good, %s can take over only with the recovery key.", voter, joining)

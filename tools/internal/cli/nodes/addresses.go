@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // addressOptions holds the flags for a node's addresses and ports.

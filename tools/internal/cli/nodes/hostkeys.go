@@ -10,15 +10,14 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
 // NewAcceptHostKeysCommand returns the command "gnt-node accept-host-keys".
 func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	var reject, force bool
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -55,8 +54,8 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-func decideHostKeys(a *core.App, cmd *cobra.Command, s jobrun.Submission, node string, d wire.HostKeysDecision) error {
-	return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobend.Ending) error {
+func decideHostKeys(a *core.App, cmd *cobra.Command, s core.Submission, node string, d wire.HostKeysDecision) error {
+	return core.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = out
 		if !a.AsJSON {

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

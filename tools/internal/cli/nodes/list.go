@@ -14,8 +14,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/listing"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -27,7 +26,7 @@ var defaultJSONFields = []string{
 
 // NewListNodesCommand returns the command "gnt-node list".
 func NewListNodesCommand(a *core.App) *cobra.Command {
-	l := &listing.ListOptions[wire.Node]{
+	l := &core.ListOptions[wire.Node]{
 		Table:    query.Nodes,
 		Object:   defaultJSONFields,
 		Defaults: []string{"name", "role", "address", "voter", "map_version"},
@@ -40,7 +39,7 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 			"  gnt-node list -F 'role == \"C\" and not fresh' -o +fresh,reachable\n" +
 			"  gnt-node list --json | jq -r '.[] | select(.voter) | .name'",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
+			if l.Filter == "" && len(args) == 1 && core.IsFilter(args[0]) {
 				l.Filter = args[0]
 				args = nil
 			}

@@ -11,9 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
@@ -21,7 +19,7 @@ import (
 func NewModifyCommand(a *core.App) *cobra.Command {
 	var m wire.NodeModify
 	var at addressOptions
-	var s jobrun.Submission
+	var s core.Submission
 
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify NODE",
@@ -46,13 +44,13 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	})
 
 	f := cmd.Flags()
-	f.VarP(flagvalue.SwitchFlag{To: &m.MasterCandidate}, "master-candidate", "C",
+	f.VarP(core.SwitchFlag{To: &m.MasterCandidate}, "master-candidate", "C",
 		"make the node a master candidate, or a regular node")
-	f.VarP(flagvalue.SwitchFlag{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
-	f.VarP(flagvalue.SwitchFlag{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
-	f.Var(flagvalue.SwitchFlag{To: &m.MasterCapable}, "master-capable",
+	f.VarP(core.SwitchFlag{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
+	f.VarP(core.SwitchFlag{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
+	f.Var(core.SwitchFlag{To: &m.MasterCapable}, "master-capable",
 		"whether the node may become a master candidate")
-	f.Var(flagvalue.SwitchFlag{To: &m.VMCapable}, "vm-capable",
+	f.Var(core.SwitchFlag{To: &m.VMCapable}, "vm-capable",
 		"whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
 	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")
@@ -75,11 +73,11 @@ func hasOtherSettings(m wire.NodeModify) bool {
 // modifyNode runs the job that applies m to a node, and prints its result. The job promotes none of the
 // nodes in noPromote.
 func modifyNode(
-	ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify, noPromote ...string,
+	ctx context.Context, a *core.App, s core.Submission, node string, m wire.NodeModify, noPromote ...string,
 ) error {
 	path := core.BuildNodePath(node, "/modify")
 	if len(noPromote) > 0 {
-		path = jobrun.AppendQuery(path, url.Values{"no-promote": noPromote}.Encode())
+		path = core.AppendQuery(path, url.Values{"no-promote": noPromote}.Encode())
 	}
 
 	if revokesRole(m) {
@@ -87,7 +85,7 @@ func modifyNode(
 	}
 
 	describe := func(e *jobend.Ending) error { return describeModification(ctx, a, s, e, node, m) }
-	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, path, m, describe)
+	err := core.ChangeNode(ctx, a, s, http.MethodPost, path, m, describe)
 
 	refusal, isRefused := errors.AsType[*core.PrereqError](err)
 	lacksHint := isRefused && refusal.Hint == ""
@@ -125,7 +123,7 @@ func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.No
 //
 // The user's consent is passed on as m.Force. If fetching the node fails, m.Force stays false, so the
 // master still refuses such a node.
-func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
+func confirmMasterCapable(ctx context.Context, a *core.App, s core.Submission, node string, m *wire.NodeModify) error {
 	becomesCapable := m.MasterCapable != nil && *m.MasterCapable
 	mayNeedConsent := becomesCapable && !m.Force && !a.Client.IsRemote()
 	if !mayNeedConsent {

@@ -9,13 +9,12 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 // warnOfOwnKey warns the user if the command depends on an SSH session that was opened with the key of
 // the given node. Revoking that node's role will close the session.
-func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, node string) {
+func warnOfOwnKey(ctx context.Context, a *core.App, s core.Submission, node string) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
 		return

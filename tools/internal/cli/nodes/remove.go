@@ -8,14 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
 // NewRemoveCommand returns the command "gnt-node remove".
 func NewRemoveCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	var force bool
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -26,17 +25,17 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := core.BuildNodePath(args[0], "")
 			if force {
-				path = jobrun.AppendQuery(path, "force=1")
+				path = core.AppendQuery(path, "force=1")
 			}
 
 			warnOfOwnKey(cmd.Context(), a, s, args[0])
-			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
+			err := core.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
 				job := e.Job
 				e.JSON = roleChanged{
 					ModifyReport: ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable},
 					Remaining:    job.Remaining,
 					Incomplete:   job.ListIncomplete(),
-					LastKeys:     jobrun.DecodeLastKeys(job),
+					LastKeys:     core.DecodeLastKeys(job),
 				}
 				if !s.DryRun {
 					describeRemoval(cmd.Context(), a, e, args[0])

@@ -6,27 +6,25 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
 // NewRenameCommand returns the command "gnt-node rename".
 func NewRenameCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "rename NODE NEW-NAME",
 		Short:   "Rename a node",
 		Example: "  gnt-node rename node2.example.org web2.example.org",
 		Args:    core.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			to, err := flagvalue.ParseName(args[1])
+			to, err := core.ParseName(args[1])
 			if err != nil {
 				return err
 			}
 
-			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
+			return core.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
 				wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
 					out, err := decodeNodeChange(e.Job, args[0])
 					e.JSON = out

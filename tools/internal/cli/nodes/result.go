@@ -12,8 +12,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -35,7 +34,7 @@ type roleChanged struct {
 	// else, such as "the cluster"; see textform.ParseIncomplete. Unreachable nodes are listed
 	// separately.
 	Incomplete []string `json:"incomplete,omitempty"`
-	jobrun.LastKeys
+	core.LastKeys
 }
 
 // decodeNodeChange returns the changes that a job has made to a node. The job's result is a list of
@@ -52,7 +51,7 @@ func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 // changed flags, which scripts parse. A terminal also gets that list for a dry run, and if no single
 // sentence describes the changes. If nothing changed, a note replaces the sentence or the list.
 func describeModification(
-	ctx context.Context, a *core.App, s jobrun.Submission, e *jobend.Ending, node string, m wire.NodeModify,
+	ctx context.Context, a *core.App, s core.Submission, e *jobend.Ending, node string, m wire.NodeModify,
 ) error {
 	report, err := decodeNodeChange(e.Job, node)
 	e.JSON = roleChanged{ModifyReport: report, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}

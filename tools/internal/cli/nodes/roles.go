@@ -6,8 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 // NewPromoteCommand returns the command "gnt-node promote".
@@ -32,7 +31,7 @@ func NewDemoteCommand(a *core.App) *cobra.Command {
 // true, and demotes them otherwise. The command runs a separate job for each node.
 func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Command {
 	m := wire.NodeModify{MasterCandidate: &candidate}
-	var s jobrun.Submission
+	var s core.Submission
 
 	cmd = a.AddJSONFlag(cmd)
 	cmd.Args = core.AtLeastOne

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 func TestInterruptionNamesSkippedNodes(t *testing.T) {

@@ -13,8 +13,7 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/remaining"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
@@ -46,7 +45,7 @@ func newTagCommands(a *core.App, of tagTarget) []*cobra.Command {
 }
 
 func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done string) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	var from string
 	example := strings.TrimSuffix(of.program+" "+word+" "+strings.ToLower(of.args), "node ")
 	if of.named > 0 {
@@ -69,7 +68,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 				return err
 			}
 
-			return jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
+			return core.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
 				if !a.AsJSON && !s.DryRun {
 					a.PrintNote(done, cmp.Or(strings.Join(args[:of.named], ""), "the cluster"), strings.Join(tags, ", "))
 				}
@@ -79,10 +78,10 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 				}
 
 				e.JSON = struct {
-					jobrun.ClusterChanged
+					core.ClusterChanged
 					Tags      []string       `json:"tags"`
 					Remaining remaining.List `json:"remaining,omitempty"`
-				}{jobrun.DescribeClusterChange(e.Job), tags, e.Job.Remaining}
+				}{core.DescribeClusterChange(e.Job), tags, e.Job.Remaining}
 				return nil
 			})
 		},

@@ -8,8 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -27,7 +26,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 		Short:             "Revoke a join token",
 		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 		Args:              core.ExactArgs(1),
-		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchAdmissionIDs),
+		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchAdmissionIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {

@@ -13,9 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/cli/services"
 	"rolekey/tools/internal/output"
 )
@@ -32,7 +30,7 @@ func NewAdminCommand(a *core.App) *cobra.Command {
 	}
 
 	for _, c := range []*cobra.Command{newAdminModifyCommand(a), newAdminRemoveCommand(a), newAdminShowCommand(a)} {
-		c.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchAdminNames)
+		c.ValidArgsFunction = core.CompleteFromCluster(a, core.FetchAdminNames)
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a),
@@ -67,7 +65,7 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			if f.isScope() && !given("permission") {
 				f.permission = string(cluster.PermissionRead)
 			}
-			if onlyCSR && f.s == (jobrun.Submission{}) {
+			if onlyCSR && f.s == (core.Submission{}) {
 				return issueCertificate(cmd.Context(), a, args[0], &f)
 			}
 
@@ -77,7 +75,7 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			}
 
 			body.New = true
-			if onlyCSR && f.s == (jobrun.Submission{DryRun: true}) {
+			if onlyCSR && f.s == (core.Submission{DryRun: true}) {
 				// The real run would call issueCertificate, which may replace the certificate of an
 				// existing person. So the dry run must accept an existing person, too.
 				_, missing := fetchPerson(cmd.Context(), a, args[0])

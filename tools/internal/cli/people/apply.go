@@ -19,8 +19,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -135,7 +134,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		case f.s.Submit:
 			return reportSubmittedTeam(ctx, a, out, f.s)
 		default:
-			err = jobrun.FollowJob(ctx, a, f.s, out.Job, func(e *jobend.Ending) error {
+			err = core.FollowJob(ctx, a, f.s, out.Job, func(e *jobend.Ending) error {
 				isApplied = true
 				return describeTeamJob(a, e, out, f.s)
 			})
@@ -204,12 +203,12 @@ type teamApplied struct {
 
 	// NotRevoked lists access that the file takes away but that --revoke-only could not revoke.
 	NotRevoked []keptAccess `json:"not_revoked,omitempty"`
-	jobrun.LastKeys
+	core.LastKeys
 }
 
 // reportUnchangedTeam reports the result of "admin apply" when the master started no job. The report
 // still lists revoked access that remains on nodes.
-func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
+func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s core.Submission) error {
 	plan := out.TeamPlan
 	for _, e := range plan.Remaining {
 		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
@@ -236,7 +235,7 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 }
 
 // reportSubmittedTeam reports the result of "admin apply --submit", which does not wait for the job.
-func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
+func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s core.Submission) error {
 	if !a.AsJSON {
 		a.PrintData("JobID: %d", out.Job)
 	}
@@ -250,7 +249,7 @@ func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 
 // describeTeamJob fills in e, the final report of "admin apply", after the command's job has succeeded.
 // The report combines the master's plan with the job's results.
-func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) error {
+func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s core.Submission) error {
 	job := e.Job
 	done, err := decodeAccessChange(job, "")
 	if err != nil {
@@ -279,7 +278,7 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 
 // describeTeam adds the master's plan for a team file to e, the command's final report. Without --json,
 // describeTeam also prints the planned or applied changes.
-func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
+func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s core.Submission) {
 	e.JSON = out
 	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
 	if len(out.NotRevoked) > 0 {
@@ -319,7 +318,7 @@ var teamVerbs = map[string][2]string{
 	wire.TeamRename: {"Renamed", "Would rename"}, wire.TeamRemove: {"Removed", "Would remove"},
 }
 
-func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
+func printTeamChange(a *core.App, c wire.TeamChange, s core.Submission) {
 	verb := teamVerbs[c.Action]
 	name := c.Name
 	if c.RenamedFrom != "" {

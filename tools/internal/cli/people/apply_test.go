@@ -7,8 +7,7 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
@@ -25,7 +24,7 @@ func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
 		c.plan.Findings = c.plan.Remaining.ListLaterFindings()
 		var out strings.Builder
 		a := &core.App{Out: &out, Err: &out, Notes: &out, Now: time.Now}
-		if err := reportUnchangedTeam(t.Context(), a, teamApplied{TeamPlan: c.plan}, jobrun.Submission{}); (err != nil) != c.pending {
+		if err := reportUnchangedTeam(t.Context(), a, teamApplied{TeamPlan: c.plan}, core.Submission{}); (err != nil) != c.pending {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

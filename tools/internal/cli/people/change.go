@@ -13,8 +13,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
@@ -30,7 +29,7 @@ type accessChanged struct {
 	Remaining   remaining.List     `json:"remaining"`
 	Canceled    []json.Number      `json:"canceled_jobs,omitempty"` // IDs of canceled jobs that were submitted with the person's certificate
 	Scope       *wire.Scope        `json:"scope,omitempty"`
-	jobrun.LastKeys
+	core.LastKeys
 }
 
 // changeAccess submits a job that changes the named person's access, and reports the result. action is
@@ -41,7 +40,7 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 		verb = http.MethodDelete
 	}
 
-	return jobrun.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobend.Ending) error {
 		out, err := decodeAccessChange(e.Job, name)
 		if err != nil {
 			return err
@@ -69,10 +68,10 @@ func (f *accessFlags) buildPath(name string) string {
 // --kill-processes that is set.
 func (f *accessFlags) addQuery(path string) string {
 	if f.force {
-		path = jobrun.AppendQuery(path, "force=1")
+		path = core.AppendQuery(path, "force=1")
 	}
 	for _, option := range f.listClosing() {
-		path = jobrun.AppendQuery(path, option+"=1")
+		path = core.AppendQuery(path, option+"=1")
 	}
 	return path
 }
@@ -85,7 +84,7 @@ func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 		Unreachable: job.Unreachable,
 		Incomplete:  job.ListIncomplete(),
 		Remaining:   job.Remaining,
-		LastKeys:    jobrun.DecodeLastKeys(job),
+		LastKeys:    core.DecodeLastKeys(job),
 	}
 
 	list, err := job.DecodeChanges()
@@ -120,7 +119,7 @@ var accessWords = map[string]string{
 // describeAccessChange reports what has changed in a person's access. It normally prints the changes to
 // standard output. After a removal, or if standard output is reserved for a certificate or JSON, it
 // puts the text into the command's final report e instead.
-func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, action string, s jobrun.Submission) {
+func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, action string, s core.Submission) {
 	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
 	}
@@ -181,7 +180,7 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 //
 // A summary is needed if somebody was removed, or if a check for remaining access gave no result. The
 // summary is omitted if a finding already marks the change as incomplete.
-func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
+func summarizeAccess(e *jobend.Ending, removed []string, s core.Submission) {
 	list := e.Job.ListFindings()
 	addLine := func(text string) {
 		e.Details = append(e.Details, text)

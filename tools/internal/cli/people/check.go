@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/roles"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 func newAdminCheckCommand(a *core.App) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/input/pemfile"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // MaxCSR limits the size of a file with a certificate request.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 func TestCSRFiles(t *testing.T) {

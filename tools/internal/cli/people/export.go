@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 const teamPath = "/2/team"

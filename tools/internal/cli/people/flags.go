@@ -11,10 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 )
 
 // accessFlags are the flags of the commands that change the access of a person.
@@ -29,14 +26,14 @@ type accessFlags struct {
 	recipient                   string
 	force                       bool
 	unmanagedToo, killProcesses bool
-	s                           jobrun.Submission
+	s                           core.Submission
 }
 
 func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringVar(&f.csr, "csr", "", "certificate request to sign, for the remote API (- for standard input)")
 	f.permission = string(cluster.PermissionAdmin)
-	s.Var(flagvalue.WordFlag{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
+	s.Var(core.WordFlag{To: &f.permission, Words: core.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
 
 	s.StringArrayVar(&f.from, "from", nil, "allow SSH logins only from `SOURCE`: a network, an address, or node:NAME (repeatable; default: anywhere)")
@@ -197,7 +194,7 @@ func readRecipient(a *core.App, text string) (*string, error) {
 	if text == "none" {
 		return new(string), nil
 	}
-	key, err := keyinput.ReadOneRecipient(a, "recipient", text)
+	key, err := core.ReadOneRecipient(a, "recipient", text)
 	return &key, err
 }
 

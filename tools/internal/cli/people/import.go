@@ -15,9 +15,8 @@ import (
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/output"
 )
 
@@ -189,7 +188,7 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	for _, u := range users {
 		err := a.Client.CheckSendable([]byte(buildUserPath(u.name)))
 		if err == nil {
-			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(buildUserPath(u.name)), u.body, nil)
+			err = a.Client.Call(ctx, http.MethodPut, core.Submission{DryRun: true}.AddQuery(buildUserPath(u.name)), u.body, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("line %d: %w", u.line, err)
@@ -207,7 +206,7 @@ func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed 
 	hasMaster := !core.MayLackMaster(cause)
 	for _, u := range stored {
 		if u.isNew && hasMaster {
-			hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildUserPath(u.name), nil) == nil
+			hasMaster = core.ChangeLogin(ctx, a, http.MethodDelete, buildUserPath(u.name), nil) == nil
 			if hasMaster {
 				continue
 			}

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // TestImportIsInterrupted: a signal ends the hashing at the next user.

@@ -14,8 +14,8 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/services"
 	"rolekey/tools/internal/output"
 )

@@ -13,8 +13,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 // teamLosses describes the access that applying a team file would take away from the cluster's current
@@ -237,7 +236,7 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 //
 // Findings with equal texts would be merged for display, and some commands would be hidden. So each
 // text includes the person's name.
-func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
+func convertKeptAccess(kept []keptAccess, s core.Submission) (list finding.List) {
 	for _, k := range kept {
 		list = append(list, finding.Finding{
 			Code:     "access-kept",

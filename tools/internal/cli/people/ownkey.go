@@ -9,8 +9,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -27,7 +26,7 @@ type keyFilter func(person string, key wire.PersonKey) bool
 // Call warnOfOwnKey before sending the change, because the node may close the connection before the
 // reply arrives. Call core.App.Connect first, because with --via the key is unknown until ssh has
 // logged in.
-func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) (willEnd bool) {
+func warnOfOwnKey(ctx context.Context, a *core.App, s core.Submission, revokes keyFilter) (willEnd bool) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
 		return false

@@ -12,8 +12,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -110,7 +109,7 @@ func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func
 // warnOfOwnPlace warns if a change of --from excludes the SSH connection in which this command runs.
 // places maps people's names to their new login sources. Nothing is printed unless both the key and the
 // client address of the connection are known.
-func warnOfOwnPlace(ctx context.Context, a *core.App, s jobrun.Submission, places map[string][]string) {
+func warnOfOwnPlace(ctx context.Context, a *core.App, s core.Submission, places map[string][]string) {
 	key, own := a.FindSessionKey(ctx), findOwnConnection(a)
 	if key == "" || !own.IsValid() {
 		return

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // TeamRefused is the JSON output of a failed "admin apply".

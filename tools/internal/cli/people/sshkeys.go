@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/usertext"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // MaxPublicKeys limits the size of a file with public SSH keys.

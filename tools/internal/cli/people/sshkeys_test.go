@@ -15,7 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/sshkeys"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // TestReadSSHKeys reads what people have.

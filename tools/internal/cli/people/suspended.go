@@ -9,9 +9,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
@@ -91,19 +89,19 @@ func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
 		Example: "  gnt-cluster suspended confirm bob\n  gnt-cluster suspended confirm rapi-user:monitor",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return confirmSuspended(cmd.Context(), a, args[0], jobrun.Submission{DryRun: dryRun})
+			return confirmSuspended(cmd.Context(), a, args[0], core.Submission{DryRun: dryRun})
 		},
 	})
 
-	cmd.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchSuspendedNames)
+	cmd.ValidArgsFunction = core.CompleteFromCluster(a, core.FetchSuspendedNames)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be confirmed, but change nothing")
 	return cmd
 }
 
-func confirmSuspended(ctx context.Context, a *core.App, name string, s jobrun.Submission) error {
+func confirmSuspended(ctx context.Context, a *core.App, name string, s core.Submission) error {
 	path := "/2/suspended/confirm"
 	if s.DryRun {
-		path = jobrun.AppendQuery(path, "dry-run=1")
+		path = core.AppendQuery(path, "dry-run=1")
 	}
 
 	confirmed := []wire.ReturnedAccess{}

@@ -18,10 +18,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/output"
 )
@@ -38,7 +35,7 @@ func NewRAPIUserCommand(a *core.App) *cobra.Command {
   gnt-cluster rapi-user import /var/lib/ganeti/rapi/users`,
 	}
 	for _, c := range []*cobra.Command{newRAPIUserPasswdCommand(a), newRAPIUserRemoveCommand(a)} {
-		c.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchUserNames)
+		c.ValidArgsFunction = core.CompleteFromCluster(a, core.FetchUserNames)
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(newRAPIUserAddCommand(a), newRAPIUserListCommand(a), newRAPIUserImportCommand(a))
@@ -89,7 +86,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 	})
 
 	permission = string(cluster.PermissionRead)
-	cmd.Flags().Var(flagvalue.WordFlag{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
+	cmd.Flags().Var(core.WordFlag{To: &permission, Words: core.PermissionWords}, "permission", "what the user may do")
 	addPasswordFlag(cmd, &file)
 	return cmd
 }
@@ -135,11 +132,11 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 			if permission == "" || file != "" {
 				return setUser(a, cmd, u, p, file)
 			}
-			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
+			return core.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 		},
 	}
 
-	cmd.Flags().Var(flagvalue.WordFlag{To: &permission, Words: flagvalue.PermissionWords, Empty: true},
+	cmd.Flags().Var(core.WordFlag{To: &permission, Words: core.PermissionWords, Empty: true},
 		"permission", "change the permission; the password too, if --password-file is given")
 	addPasswordFlag(cmd, &file)
 	return cmd
@@ -180,7 +177,7 @@ func setUser(a *core.App, cmd *cobra.Command, u wire.User, p cluster.Permission,
 // storeUser sends the request that adds or changes the named user. It warns if the request has left an
 // exposed password in place.
 func storeUser(ctx context.Context, a *core.App, name string, body wire.UserSet) error {
-	err := jobrun.ChangeLogin(ctx, a, http.MethodPut, buildUserPath(name), body)
+	err := core.ChangeLogin(ctx, a, http.MethodPut, buildUserPath(name), body)
 	if err != nil || len(body.Password) == 0 {
 		return err
 	}
@@ -273,7 +270,7 @@ func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !dryRun {
-				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
+				return core.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
 			}
 			return previewUserRemoval(cmd.Context(), a, args[0])
 		},

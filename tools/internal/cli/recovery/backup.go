@@ -21,8 +21,7 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -30,7 +29,7 @@ import (
 // NewBackupCommand returns the "gnt-cluster backup" command.
 func NewBackupCommand(a *core.App) *cobra.Command {
 	var recipients []string
-	var f keyinput.KeyFlags
+	var f core.KeyFlags
 	var verify, sealedKey bool
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -79,7 +78,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 }
 
 func writeBackup(ctx context.Context, a *core.App, path string, recipients []string, in io.Reader) error {
-	to, err := keyinput.ReadRecipientKeys("recipient", recipients, in, a.Now())
+	to, err := core.ReadRecipientKeys("recipient", recipients, in, a.Now())
 	if err != nil {
 		return err
 	}
@@ -194,14 +193,14 @@ func printBackup(a *core.App, about rpc.BackupReply, piped bool) {
 // printSealedKey prints the OpenPGP message embedded in the backup or recovery key file at path.
 // Decrypting that message with gpg yields the age identity that decrypts the file.
 func printSealedKey(a *core.App, path string, stdin io.Reader) error {
-	file, err := keyinput.OpenInput(path, stdin)
+	file, err := core.OpenInput(path, stdin)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 
 	in := bufio.NewReader(file)
-	if start, _ := in.Peek(in.Size()); keyinput.IsPGP(string(start)) {
+	if start, _ := in.Peek(in.Size()); core.IsPGP(string(start)) {
 		return core.UsageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
 	}
 
@@ -248,8 +247,8 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-func verifyBackup(ctx context.Context, a *core.App, path string, f keyinput.KeyFlags, in io.Reader) error {
-	d, err := keyinput.NewDecrypter(ctx, a, f, in, path)
+func verifyBackup(ctx context.Context, a *core.App, path string, f core.KeyFlags, in io.Reader) error {
+	d, err := core.NewDecrypter(ctx, a, f, in, path)
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -27,7 +26,7 @@ func NewEvictCommand(a *core.App) *cobra.Command {
   gnt-cluster evict --list
   gnt-cluster evict --undo node1.example.com`,
 		Args:              core.ArgsBetween(0, 1),
-		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchNodeNames),
+		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchNodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case list && !undo && len(args) == 0:

@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
 

@@ -20,14 +20,13 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/pki"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 )
 
 // newKeyFlags are the flags of gnt-cluster recovery-key new.
 type newKeyFlags struct {
-	keyinput.KeyFlags
+	core.KeyFlags
 	recipients []string
 	output     string
 	yes        bool
@@ -70,20 +69,20 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	if len(f.recipients) == 0 {
 		return core.UsageErrorf("Give --recovery-recipient: the public key of someone who can recover the cluster")
 	}
-	if !f.yes && (f.UsesStdin() || slices.ContainsFunc(f.recipients, keyinput.NamesStdin)) {
+	if !f.yes && (f.UsesStdin() || slices.ContainsFunc(f.recipients, core.NamesStdin)) {
 		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
-	to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, in, a.Now())
+	to, err := core.ReadRecipientKeys("recovery-recipient", f.recipients, in, a.Now())
 	if err != nil {
 		return err
 	}
 
-	old, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
+	old, err := core.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
 	if err != nil {
 		return err
 	}
-	defer keyinput.ClearKeys(old)
+	defer core.ClearKeys(old)
 
 	status, err := a.Client.FetchNodeStatus(ctx)
 	if err != nil {
@@ -112,7 +111,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 		return err
 	}
 
-	keyinput.NoteRecoveryReaders(a, to, path)
+	core.NoteRecoveryReaders(a, to, path)
 	a.PrintWarning("The new recovery key is in %s\nStore a copy of that file outside this cluster now: without it you cannot recover the cluster.", path)
 	if !f.yes && !a.AskQuestion(in, "Is a copy stored elsewhere?") {
 		if err := os.Remove(path); err != nil {

@@ -19,14 +19,13 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 	"rolekey/tools/cli/clusterwide"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/keyinput"
 )
 
 // recoverFlags are the flags of gnt-cluster recover.
 type recoverFlags struct {
-	keyinput.KeyFlags
+	core.KeyFlags
 	dryRun, yes bool
 }
 
@@ -59,11 +58,11 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
-	keys, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
+	keys, err := core.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
 	if err != nil {
 		return err
 	}
-	defer keyinput.ClearKeys(keys)
+	defer core.ClearKeys(keys)
 
 	a.PrintNote("Asking all nodes for the newest candidate map...")
 	var plan rpc.RecoverReply

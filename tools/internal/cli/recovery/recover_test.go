@@ -18,8 +18,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 func recoveryKeys(t *testing.T, n int) ([]ed25519.PrivateKey, candmap.Recovery) {

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"rolekey/internal/input/recipients"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // checkReplaceable refuses to write a backup over a file that the user has probably named by mistake.

@@ -23,14 +23,12 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/clusterwide"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
-	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/cli/core"
 )
 
 // restoreFlags are the flags of gnt-cluster restore.
 type restoreFlags struct {
-	keyinput.KeyFlags
+	core.KeyFlags
 	node         string
 	addresses    []string
 	maps         string
@@ -77,7 +75,7 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 		return core.UsageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
-	d, err := keyinput.NewDecrypter(ctx, a, f.KeyFlags, in, path)
+	d, err := core.NewDecrypter(ctx, a, f.KeyFlags, in, path)
 	if err != nil {
 		return err
 	}
@@ -92,7 +90,7 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 	if err != nil {
 		return err
 	}
-	defer keyinput.ClearKeys(keys)
+	defer core.ClearKeys(keys)
 
 	req, err := f.buildRequest(b)
 	if err != nil {
@@ -205,10 +203,10 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 			return req, err
 		}
 	}
-	if req.Name, err = flagvalue.ParseName(f.node); err != nil {
+	if req.Name, err = core.ParseName(f.node); err != nil {
 		return req, err
 	}
-	if req.Addresses, err = flagvalue.ParseAddresses(f.addresses); err != nil {
+	if req.Addresses, err = core.ParseAddresses(f.addresses); err != nil {
 		return req, err
 	}
 

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

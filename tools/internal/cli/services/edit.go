@@ -15,8 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 )
@@ -195,7 +194,7 @@ func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) err
 	}
 
 	e.applied = true
-	return awaitGrants(ctx, a, jobrun.Submission{}, plan)
+	return awaitGrants(ctx, a, core.Submission{}, plan)
 }
 
 // editors lists the editors to try, in order, if neither $VISUAL nor $EDITOR is set.

@@ -10,9 +10,8 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -29,7 +28,7 @@ func newFetchCommand(a *core.App) *cobra.Command {
     --exec-interactive-mode Never \
     --exec-arg=--profile=prod,grants,fetch,kubectl,--kubectl`,
 		Args:              core.ExactArgs(1),
-		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchPersonalGrants),
+		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchPersonalGrants),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkFetch(a, args[0], dir, kubectl); err != nil {
 				return err

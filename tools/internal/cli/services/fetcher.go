@@ -14,8 +14,8 @@ import (
 	"rolekey/pki"
 	"rolekey/pki/services"
 	"rolekey/rpc"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 // Timeouts for one master candidate to check or to issue a certificate. The timeout for checks is short

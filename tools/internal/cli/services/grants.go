@@ -15,8 +15,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -36,7 +35,7 @@ func NewGrantsCommand(a *core.App) *cobra.Command {
 }
 
 func newGrantsApplyCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
@@ -85,7 +84,7 @@ func readGrants(a *core.App, path string) (string, error) {
 	return string(text), nil
 }
 
-func putGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
+func putGrants(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
 	var plan wire.GrantsPlan
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
@@ -101,7 +100,7 @@ type GrantsChanged struct {
 
 // followGrants prints how a change of grants affects the nodes, and waits until the nodes have received
 // the change.
-func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
+func followGrants(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
 	if !a.AsJSON {
 		if err := printPlan(a, t, plan); err != nil {
 			return err
@@ -116,7 +115,7 @@ func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *outp
 // awaitGrants reports the result of a change of grants. If the master has started a job to send the
 // change to the nodes, awaitGrants first waits for that job. Without --json, the caller must already
 // have printed the plan.
-func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
+func awaitGrants(ctx context.Context, a *core.App, s core.Submission, plan wire.GrantsPlan) error {
 	out := GrantsChanged{plan, []wire.Unreachable{}}
 	warnings := jobend.ConvertWarnings(plan.Warnings...)
 	if plan.Job == 0 || (s.Submit && a.AsJSON) {
@@ -128,7 +127,7 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 		return a.End(ctx, e)
 	}
 
-	return jobrun.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
+	return core.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
 		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
 		e.JSON = out
 		e.Printed = warnings
@@ -247,7 +246,7 @@ func newGrantsShowCommand(a *core.App) *cobra.Command {
 
 func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 	var yes bool
-	var s jobrun.Submission
+	var s core.Submission
 	t := newPlanTable()
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -262,7 +261,7 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 			}
 
 			if !s.DryRun && !yes {
-				if err := jobrun.ConfirmLosses(cmd.Context(), a, body); err != nil {
+				if err := core.ConfirmLosses(cmd.Context(), a, body); err != nil {
 					return err
 				}
 			}

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/bounded"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/keyboard"
 )
 

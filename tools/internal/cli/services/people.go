@@ -9,8 +9,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -116,7 +115,7 @@ func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) 
 		return a.End(ctx, e)
 	}
 
-	state, err := jobrun.AwaitJob(ctx, a, id, jobrun.NewOwnFollower(a, id))
+	state, err := core.AwaitJob(ctx, a, id, core.NewOwnFollower(a, id))
 	err = cmp.Or(err, state.DecodeError(id))
 	state.OnlyServices = true
 	e.Job = state.Job

@@ -6,12 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 func newGrantsRenewCommand(a *core.App) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "renew GRANT",

@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 )
 
 func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
@@ -43,7 +42,7 @@ func printAllowedRestarts(a *core.App, got wire.AllowedRestarts, dryRun bool) {
 		a.PrintNote("No restart of %s waits for a node on which it is down or unknown. Nothing is changed.", got.Unit)
 		return
 	}
-	verb := jobrun.Submission{DryRun: dryRun}.ChooseWording("restarts", "would restart")
+	verb := core.Submission{DryRun: dryRun}.ChooseWording("restarts", "would restart")
 	fmt.Fprintf(a.Out, "%s %s on %s, one at a time, although:\n", got.Unit, verb, strings.Join(got.Nodes, ", "))
 	for _, o := range got.Ignored {
 		fmt.Fprintf(a.Out, "  %s\n", o.Reason)

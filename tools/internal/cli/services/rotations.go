@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 

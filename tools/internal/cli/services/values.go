@@ -12,9 +12,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/cli/core"
 	"rolekey/tools/internal/output"
 )
 
@@ -65,7 +63,7 @@ func newGrantValueCommand(a *core.App, k valueKind) *cobra.Command {
 }
 
 func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	t := newPlanTable()
 	exact := false
 
@@ -102,9 +100,9 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 	return cmd
 }
 
-func changeValue(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], verb, path string, body any) error {
+func changeValue(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], verb, path string, body any) error {
 	if s.DryRun {
-		path = jobrun.AppendQuery(path, "dry-run=1")
+		path = core.AppendQuery(path, "dry-run=1")
 	}
 	var plan wire.GrantsPlan
 	if err := a.Client.Call(ctx, verb, path, body, &plan); err != nil {
@@ -135,7 +133,7 @@ func completeValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return complete.CompleteFromCluster(a, func(ctx context.Context, a *core.App) (names []string) {
+		return core.CompleteFromCluster(a, func(ctx context.Context, a *core.App) (names []string) {
 			list, _ := fetchValues(ctx, a, k) // on error, offer no completions
 			for _, v := range list {
 				names = append(names, v.Name)
@@ -184,7 +182,7 @@ func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
 }
 
 func newValueRemoveCommand(a *core.App, k valueKind) *cobra.Command {
-	var s jobrun.Submission
+	var s core.Submission
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "remove NAME",

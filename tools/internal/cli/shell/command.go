@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // CommandReport is the JSON output of "gnt-cluster command".

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // sshConfig holds the data from which "gnt-cluster ssh-config" generates a workstation's SSH client

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // copyReport is the JSON output of "gnt-cluster copyfile".

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // Timeouts and exit code of ssh(1), for the commands that run on many nodes.

@@ -9,8 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/complete"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // NewSSHCommand returns the "gnt-cluster ssh" command.
@@ -27,7 +26,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveDefault // arguments after NODE are the remote command
 			}
-			return complete.CompleteFromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+			return core.CompleteFromCluster(a, core.FetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			w, err := a.FetchSSHRoute(cmd.Context(), args[0])

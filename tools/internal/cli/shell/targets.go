@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/cli/core"
 )
 
 // Default and maximum for --parallel, the number of nodes to which a command connects at once.

@@ -1,4 +1,4 @@
-package keyinput
+package core
 
 import (
 	"errors"
@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/cli/core"
 )
 
 // RecipientKeys are the public keys that a file is encrypted to.
@@ -34,7 +33,7 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 			}
 		}
 		if len(all) > recipients.MaxKeys {
-			return nil, core.UsageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
+			return nil, UsageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
 		}
 	}
 	return all, nil
@@ -42,13 +41,13 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 
 // ReadOneRecipient returns the public key that the value of a command-line option specifies, as one
 // line of text. It returns an error if the value specifies several keys.
-func ReadOneRecipient(a *core.App, option, given string) (string, error) {
+func ReadOneRecipient(a *App, option, given string) (string, error) {
 	keys, err := readRecipientValue(option, given, a.OpenInput(), a.Now())
 	if err != nil {
 		return "", err
 	}
 	if len(keys) > 1 {
-		return "", core.UsageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.ListNames(), ", "))
+		return "", UsageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.ListNames(), ", "))
 	}
 	return keys[0].Text, nil
 }
@@ -68,7 +67,7 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
 		err = at.Err
 	}
-	return nil, core.UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
+	return nil, UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
 }
 
 // NamesStdin reports whether the value of a command-line option refers to standard input.
@@ -98,7 +97,7 @@ func (keys RecipientKeys) ListNames() []string {
 // NoteRecoveryReaders prints the keys to which the given recovery key file is encrypted. "age -d" does
 // not work with OpenPGP keys. So if there are such keys, the output also explains how to decrypt the
 // file with gpg.
-func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
+func NoteRecoveryReaders(a *App, keys RecipientKeys, path string) {
 	pgp := 0
 	for i, name := range keys.ListNames() {
 		a.PrintWarning("The recovery key is encrypted to the %s", name)

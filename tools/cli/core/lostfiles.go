@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/output"
@@ -17,7 +16,7 @@ import (
 // files when it loses the grant. If the cluster was recovered from older data, the cluster may have no
 // copy of these files. On a terminal, ChangeNode asks for confirmation before such files are deleted.
 // Scripts just get the job's warning.
-func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe JobDescriber) error {
+func ChangeNode(ctx context.Context, a *App, s Submission, verb, path string, body any, describe JobDescriber) error {
 	_, hasKeyboard := a.OpenInput().(*keyboard.Keyboard)
 	canAsk := hasKeyboard && a.IsInteractive()
 	awaitsChange := !s.DryRun && !s.Submit
@@ -30,7 +29,7 @@ func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path strin
 	return RunJob(ctx, a, s, verb, path, body, describe)
 }
 
-func confirmLostFiles(ctx context.Context, a *core.App, lost finding.List) error {
+func confirmLostFiles(ctx context.Context, a *App, lost finding.List) error {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -43,7 +42,7 @@ func confirmLostFiles(ctx context.Context, a *core.App, lost finding.List) error
 // findLostFiles sends the request as a dry run, to find out whether a node would delete granted files
 // of which the cluster has no copy. It returns the dry run's warnings about such files. Errors are
 // ignored, because they must not stop a revocation. The real request reports them.
-func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any) finding.List {
+func findLostFiles(ctx context.Context, a *App, verb, path string, body any) finding.List {
 	var recovery wire.Suspended
 	hasUnknownFiles := a.Client.Get(ctx, "/2/suspended", &recovery) == nil && len(recovery.UnknownFiles) > 0
 	if !hasUnknownFiles {
@@ -59,7 +58,7 @@ func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any
 
 // ConfirmLosses asks the user before "gnt-cluster grants confirm" overwrites or deletes files that
 // exist only on nodes. It finds these files with a dry run.
-func ConfirmLosses(ctx context.Context, a *core.App, body wire.GrantsConfirm) error {
+func ConfirmLosses(ctx context.Context, a *App, body wire.GrantsConfirm) error {
 	var plan wire.GrantsPlan
 	body.DryRun = true
 	err := a.Client.Call(ctx, http.MethodPost, "/2/grants/confirm", body, &plan)

@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"context"
@@ -6,13 +6,12 @@ import (
 	"strings"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
 )
 
 // ChangeLogin sends a request that changes or removes a user or a certificate of the remote API. It
 // prints the IDs of any waiting jobs that the master has canceled as a result, and the join tokens
 // that it has revoked.
-func ChangeLogin(ctx context.Context, a *core.App, verb, path string, body any) error {
+func ChangeLogin(ctx context.Context, a *App, verb, path string, body any) error {
 	var canceled wire.CanceledJobs
 	if err := a.Client.Call(ctx, verb, path, body, &canceled); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package complete
+package core
 
 import (
 	"context"
@@ -12,12 +12,11 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
 )
 
 // FetchNodeNames returns the node names as shell completions, each with the node's role as its
 // description.
-func FetchNodeNames(ctx context.Context, a *core.App) (names []string) {
+func FetchNodeNames(ctx context.Context, a *App) (names []string) {
 	nodes, _ := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
 		names = append(names, string(n.Name)+"\t"+n.RoleName.String())
@@ -26,7 +25,7 @@ func FetchNodeNames(ctx context.Context, a *core.App) (names []string) {
 }
 
 // FetchAdminNames returns the names of the administrators as shell completions.
-func FetchAdminNames(ctx context.Context, a *core.App) (names []string) {
+func FetchAdminNames(ctx context.Context, a *App) (names []string) {
 	var list []wire.Person
 	_ = a.Client.Get(ctx, "/2/administrators", &list) // on error, offer no completions
 	for _, d := range list {
@@ -36,7 +35,7 @@ func FetchAdminNames(ctx context.Context, a *core.App) (names []string) {
 }
 
 // FetchUserNames returns the names of the remote API's users as shell completions.
-func FetchUserNames(ctx context.Context, a *core.App) (names []string) {
+func FetchUserNames(ctx context.Context, a *App) (names []string) {
 	var list []wire.User
 	_ = a.Client.Get(ctx, "/2/users", &list) // on error, offer no completions
 	for _, u := range list {
@@ -45,7 +44,7 @@ func FetchUserNames(ctx context.Context, a *core.App) (names []string) {
 	return names
 }
 
-func fetchJobNumbers(ctx context.Context, a *core.App) (ids []string) {
+func fetchJobNumbers(ctx context.Context, a *App) (ids []string) {
 	var jobs []wire.JobHead
 	_ = a.Client.Get(ctx, "/2/jobs?bulk=1", &jobs) // on error, offer no completions
 	for _, j := range jobs {
@@ -56,7 +55,7 @@ func fetchJobNumbers(ctx context.Context, a *core.App) (ids []string) {
 
 // FetchAdmissionIDs returns the IDs of the usable join tokens as shell completions, each with the
 // node's name as its description.
-func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
+func FetchAdmissionIDs(ctx context.Context, a *App) (ids []string) {
 	var list []wire.Admission
 	_ = a.Client.Get(ctx, "/2/admissions", &list) // on error, offer no completions
 	for _, s := range list {
@@ -65,7 +64,7 @@ func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
 	return ids
 }
 
-func fetchTags(ctx context.Context, a *core.App) (tags []string) {
+func fetchTags(ctx context.Context, a *App) (tags []string) {
 	_ = a.Client.Get(ctx, "/2/tags", &tags) // on error, leave out the cluster's tags
 	nodes, _ := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
@@ -89,7 +88,7 @@ func ListProfiles(*cobra.Command, []string, string) (names []string, _ cobra.She
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-func fetchScopes(ctx context.Context, a *core.App) []string {
+func fetchScopes(ctx context.Context, a *App) []string {
 	scopes := []string{"all", "none"}
 	nodes, _ := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
@@ -103,7 +102,7 @@ func fetchScopes(ctx context.Context, a *core.App) []string {
 
 // FetchRemainingIDs returns the IDs of the entries that "gnt-cluster remaining" lists, as shell
 // completions.
-func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
+func FetchRemainingIDs(ctx context.Context, a *App) (ids []string) {
 	var r wire.Remaining
 	_ = a.Client.Get(ctx, "/2/remaining", &r) // on error, offer no completions
 	for _, e := range r.Remaining {
@@ -118,7 +117,7 @@ func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
 // name belongs to a holder of revoked access that came back when the cluster was recovered. The
 // administrator has yet to decide about this access. Access that is exempt from the suspension is
 // included.
-func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
+func FetchSuspendedNames(ctx context.Context, a *App) (names []string) {
 	var s wire.Suspended
 	_ = a.Client.Get(ctx, "/2/suspended", &s) // on error, offer no completions
 	for _, e := range s.Entries {
@@ -127,7 +126,7 @@ func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
 	return sortUnique(names)
 }
 
-func fetchAuthorityNames(ctx context.Context, a *core.App) (names []string) {
+func fetchAuthorityNames(ctx context.Context, a *App) (names []string) {
 	var g wire.Grants
 	_ = a.Client.Get(ctx, "/2/grants", &g) // on error, offer no completions
 	for _, ca := range g.Authorities {
@@ -136,7 +135,7 @@ func fetchAuthorityNames(ctx context.Context, a *core.App) (names []string) {
 	return names
 }
 
-func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
+func fetchGrants(ctx context.Context, a *App) []grants.Grant {
 	var g wire.Grants
 	_ = a.Client.Get(ctx, "/2/grants", &g) // on error, g.Text stays empty
 	config, err := grants.Parse("grants", g.Text)
@@ -146,7 +145,7 @@ func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
 	return config.Grants
 }
 
-func fetchGrantNames(ctx context.Context, a *core.App) (names []string) {
+func fetchGrantNames(ctx context.Context, a *App) (names []string) {
 	for _, g := range fetchGrants(ctx, a) {
 		if g.Certificate != nil { // only grants with a certificate can be renewed
 			names = append(names, g.Name)
@@ -157,7 +156,7 @@ func fetchGrantNames(ctx context.Context, a *core.App) (names []string) {
 
 // FetchPersonalGrants returns, as shell completions, the names of the grants that are fetched by people
 // rather than delivered to nodes.
-func FetchPersonalGrants(ctx context.Context, a *core.App) (names []string) {
+func FetchPersonalGrants(ctx context.Context, a *App) (names []string) {
 	for _, g := range fetchGrants(ctx, a) {
 		if g.IsForPeople() {
 			names = append(names, g.Name)
@@ -166,7 +165,7 @@ func FetchPersonalGrants(ctx context.Context, a *core.App) (names []string) {
 	return names
 }
 
-func fetchRestartedUnits(ctx context.Context, a *core.App) (units []string) {
+func fetchRestartedUnits(ctx context.Context, a *App) (units []string) {
 	for _, g := range fetchGrants(ctx, a) {
 		if g.Restart != "" {
 			units = append(units, g.Restart)

@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -26,9 +25,9 @@ type JobState struct{ jobend.Job }
 type JobDescriber func(*jobend.Ending) error
 
 // RunJob submits a job, waits for it, and prints its result. If the job succeeds but its change is not
-// fully in effect, the returned error has the exit code core.ExitPending. If s.Submit is set, RunJob
+// fully in effect, the returned error has the exit code ExitPending. If s.Submit is set, RunJob
 // only prints the job's ID and does not wait.
-func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe JobDescriber) error {
+func RunJob(ctx context.Context, a *App, s Submission, verb, path string, body any, describe JobDescriber) error {
 	var id int64
 	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
 		return err
@@ -37,7 +36,7 @@ func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, b
 }
 
 // FollowJob is like RunJob, for a job that has already been submitted.
-func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe JobDescriber) error {
+func FollowJob(ctx context.Context, a *App, s Submission, id int64, describe JobDescriber) error {
 	switch {
 	case s.Submit && a.AsJSON:
 		return a.PrintJSON(struct {
@@ -76,7 +75,7 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 
 // countNodes returns the size of the cluster, or 0 after an error. The request may fail simply because
 // the command's job has revoked the user's own access. So an error must not fail the command.
-func countNodes(ctx context.Context, a *core.App) int {
+func countNodes(ctx context.Context, a *App) int {
 	ctx, cancel := output.WithPatience(ctx, time.Second)
 	defer cancel()
 	var nodes []struct{}
@@ -93,7 +92,7 @@ func countNodes(ctx context.Context, a *core.App) int {
 // An error means that polling has failed; [JobState.DecodeError] says whether the job itself has failed. A
 // command that changes something uses RunJob or FollowJob instead, which also report the parts of the
 // change that are not yet in effect.
-func AwaitJob(ctx context.Context, a *core.App, id int64, f JobFollower) (JobState, error) {
+func AwaitJob(ctx context.Context, a *App, id int64, f JobFollower) (JobState, error) {
 	req := wire.WaitRequest{Fields: jobend.ListFields()}
 	state := JobState{jobend.Job{ID: id}}
 	shown := 0 // the number of lines of progress that f has received
@@ -136,7 +135,7 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f JobFollower) (JobSta
 
 // explainDetach returns the error for a command that has failed to poll its job. It also tells the user
 // that the job continues, except after a "not found" error.
-func explainDetach(a *core.App, id int64, err error) error {
+func explainDetach(a *App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)
 	}

@@ -1,3 +1,4 @@
 // Package complete provides shell completion for options and arguments, with names fetched from the
 // cluster.
-package complete
+
+package core

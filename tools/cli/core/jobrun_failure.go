@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"encoding/json"
@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
-	"rolekey/tools/internal/cli/core"
 )
 
 // DecodeError returns why the job did not succeed, or nil.
@@ -16,7 +15,7 @@ func (j *JobState) DecodeError(id int64) error {
 	case "success":
 		return nil
 	case "canceled":
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d has been canceled", id)}
+		return &ExitError{Code: ExitFailed, Text: fmt.Sprintf("Job %d has been canceled", id)}
 	}
 
 	text := fmt.Sprintf("Job %d has failed", id)
@@ -45,10 +44,10 @@ func decodeFailure(result json.RawMessage, text string) error {
 	msg := fmt.Sprint(args[0])
 	hint := textform.ParseJobHint(text, msg)
 	if kind == "OpPrereqError" && len(args) == 2 {
-		return &core.PrereqError{Class: fmt.Sprint(args[1]), Text: msg, Hint: hint}
+		return &PrereqError{Class: fmt.Sprint(args[1]), Text: msg, Hint: hint}
 	}
 	if kind == "HooksAbort" {
-		return core.HooksError(text)
+		return HooksError(text)
 	}
 	if kind == "OpPrereqError" || kind == "OpExecError" {
 		return cluster.Errorf(cluster.CodeInternal, "%s", msg).WithHint("%s", hint)

@@ -1,4 +1,4 @@
-package keyinput
+package core
 
 import (
 	"os"
@@ -9,7 +9,6 @@ import (
 
 	"rolekey/internal/input/recipients/keytest"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/cli/core"
 )
 
 func readTexts(values []string) ([]string, error) {
@@ -68,7 +67,7 @@ func TestRecipientValues(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a := &core.App{In: strings.NewReader(clitest.AgeKey2), Now: time.Now}
+	a := &App{In: strings.NewReader(clitest.AgeKey2), Now: time.Now}
 	for given, want := range map[string]string{"ssh-key-1.pub": clitest.SSHKey, "age1.txt": clitest.AgeKey, "-": clitest.AgeKey2, "carol.asc": "openpgp:", carol.Public(): "openpgp:"} {
 		all, err := readTexts([]string{given})
 		if err != nil || len(all) != 1 || !strings.HasPrefix(all[0], want) {

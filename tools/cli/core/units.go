@@ -1,4 +1,4 @@
-package flagvalue
+package core
 
 import (
 	"errors"

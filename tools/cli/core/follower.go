@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
@@ -25,7 +24,7 @@ type JobFollower struct {
 // NewOwnFollower returns a Follower for a job that this command has submitted. It prints the job's
 // progress to a.Notes, but skips warnings and results. The caller must print those afterwards with
 // App.End or App.EndWithError.
-func NewOwnFollower(a *core.App, id int64) JobFollower {
+func NewOwnFollower(a *App, id int64) JobFollower {
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
 		s.ClearStatus()
@@ -85,7 +84,7 @@ func FormatLogTime(t wire.Time) string { return t.Time().Local().Format("Mon Jan
 // NewPlainFollower is like NewOwnFollower, for a job whose log serves as the command's result. On a
 // terminal, it prints each distinct log line once, without the timestamp and the INFO label, and shows
 // the job's phase in the status line.
-func NewPlainFollower(a *core.App, id int64) JobFollower {
+func NewPlainFollower(a *App, id int64) JobFollower {
 	f := NewOwnFollower(a, id)
 	if !a.IsInteractive() {
 		return f
@@ -120,7 +119,7 @@ func NewPlainFollower(a *core.App, id int64) JobFollower {
 // ShortenEnding keeps the final output from repeating the job's log. If NewPlainFollower has printed
 // log lines on a terminal, those lines already say how many nodes have the change. ShortenEnding then
 // removes the job's progress lines from e, except those that list offline nodes, and returns true.
-func ShortenEnding(a *core.App, e *jobend.Ending) bool {
+func ShortenEnding(a *App, e *jobend.Ending) bool {
 	isPrinted := func(line string) bool { return !jobend.IsKeptForEnd(line) }
 	hasPrintedLog := a.IsInteractive() && slices.ContainsFunc(e.Job.Log, isPrinted)
 	if !hasPrintedLog {

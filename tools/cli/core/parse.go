@@ -1,10 +1,9 @@
-package flagvalue
+package core
 
 import (
 	"net/netip"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/cli/core"
 )
 
 // ParseAddresses parses IP addresses.
@@ -13,7 +12,7 @@ func ParseAddresses(list []string) ([]netip.Addr, error) {
 	for i, s := range list {
 		a, err := cluster.ParseAddr(s)
 		if err != nil {
-			return nil, core.UsageErrorf("%v", err)
+			return nil, UsageErrorf("%v", err)
 		}
 		out[i] = a
 	}
@@ -24,7 +23,7 @@ func ParseAddresses(list []string) ([]netip.Addr, error) {
 func ParseName(s string) (cluster.Name, error) {
 	name, err := cluster.ParseName(s)
 	if err != nil {
-		return "", core.UsageErrorf("%v", err)
+		return "", UsageErrorf("%v", err)
 	}
 	return name, nil
 }
@@ -33,7 +32,7 @@ func ParseName(s string) (cluster.Name, error) {
 func ParseKeySpec(keyType string, bits int) (cluster.SSHKeySpec, error) {
 	spec, err := cluster.ParseSSHKeySpec(keyType, bits)
 	if err != nil {
-		return spec, core.UsageErrorf("%v", err)
+		return spec, UsageErrorf("%v", err)
 	}
 	return spec, nil
 }

@@ -1,4 +1,4 @@
-package complete
+package core
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/internal/slack"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/help"
 )
 
@@ -18,14 +17,14 @@ const completeTimeout = 2 * time.Second
 
 // sources maps a placeholder in the help text, such as NODE, to the function that fetches its possible
 // values.
-var sources = map[string]func(context.Context, *core.App) []string{
+var sources = map[string]func(context.Context, *App) []string{
 	"NODE": FetchNodeNames, "ID": fetchJobNumbers, "TAG": fetchTags, "PERSON": FetchAdminNames,
 	"SCOPE": fetchScopes, "GRANT": fetchGrantNames, "UNIT": fetchRestartedUnits, "CA": fetchAuthorityNames,
 }
 
 // AddCompletion sets up shell completion for the options and arguments of cmd, with values from the
 // cluster.
-func AddCompletion(a *core.App, cmd *cobra.Command) {
+func AddCompletion(a *App, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if fetch := sources[help.NameValue(f)]; fetch != nil {
 			// This cannot fail: the flag exists and has no completion function yet.
@@ -38,7 +37,7 @@ func AddCompletion(a *core.App, cmd *cobra.Command) {
 // completeArguments sets up completion for the positional arguments of cmd, based on the placeholders
 // in cmd.Use. It does nothing if cmd has its own completion, or if the first placeholder has no entry
 // in the variable sources.
-func completeArguments(a *core.App, cmd *cobra.Command) {
+func completeArguments(a *App, cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
 	if cmd.ValidArgsFunction != nil || len(words) == 0 || sources[strings.Trim(words[0], "[.]")] == nil {
 		return
@@ -55,7 +54,7 @@ func completeArguments(a *core.App, cmd *cobra.Command) {
 
 // CompleteFromCluster returns a completion function that offers values from the cluster. The given callback
 // fetches the values. If the cluster does not answer, there are no completions.
-func CompleteFromCluster(a *core.App, list func(context.Context, *core.App) []string) cobra.CompletionFunc {
+func CompleteFromCluster(a *App, list func(context.Context, *App) []string) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		if a.CreateClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

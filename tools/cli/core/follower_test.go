@@ -1,4 +1,4 @@
-package jobrun
+package core
 
 import (
 	"bytes"

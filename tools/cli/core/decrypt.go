@@ -1,4 +1,4 @@
-package keyinput
+package core
 
 import (
 	"bufio"
@@ -23,7 +23,6 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/backup"
 	"rolekey/pki"
-	"rolekey/tools/internal/cli/core"
 )
 
 // KeyFlags holds the file names given with --recovery-key and --identity. The identities are the
@@ -51,7 +50,7 @@ func (f *KeyFlags) UsesStdin() bool {
 // decrypter decrypts backups and recovery keys. It tries the private keys from --identity first, and
 // then gpg. It also accepts files that are already decrypted.
 type decrypter struct {
-	a          *core.App
+	a          *App
 	stdin      io.Reader
 	identities []*identity
 	gpg        func(message []byte) ([]byte, error)
@@ -60,9 +59,9 @@ type decrypter struct {
 // NewDecrypter returns a decrypter with the private keys from the files in f.Identities. The
 // parameter other lists the command's other input files, so that NewDecrypter can check that at
 // most one file is standard input. The caller must call ClearKeys when done.
-func NewDecrypter(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
+func NewDecrypter(ctx context.Context, a *App, f KeyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
 	if piped := slices.DeleteFunc(slices.Concat(f.Keys, f.Identities, other), func(s string) bool { return s != "-" }); len(piped) > 1 {
-		return nil, core.UsageErrorf("Standard input can contain only one file")
+		return nil, UsageErrorf("Standard input can contain only one file")
 	}
 
 	d := &decrypter{a: a, stdin: stdin, gpg: func(message []byte) ([]byte, error) {
@@ -105,11 +104,11 @@ func (d *decrypter) explainFailure(path string, err error) error {
 
 	switch {
 	case errors.As(err, &gpg):
-		return core.UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
+		return UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
 			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\n"+
 			"Give the result with --identity", name, gpg, safetext.QuoteWordAlways(path))
 	case otherKey && len(d.identities) == 0:
-		return core.UsageErrorf("%s is encrypted. Give --identity: "+
+		return UsageErrorf("%s is encrypted. Give --identity: "+
 			"the file with the age identity or SSH private key that decrypts it. "+
 			"Or give what age -d makes of it on your workstation", name)
 	case otherKey:
@@ -165,14 +164,14 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	case err == nil:
 		return plain, nil
 	case strings.Contains(err.Error(), "parsing age header"):
-		return nil, core.UsageErrorf("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
+		return nil, UsageErrorf("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
 	}
 	return nil, d.explainFailure(path, err)
 }
 
 // ReadRecoveryKeys reads and decrypts the recovery keys in the files f.Keys. The caller must wipe them
 // with ClearKeys.
-func ReadRecoveryKeys(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader) ([]ed25519.PrivateKey, error) {
+func ReadRecoveryKeys(ctx context.Context, a *App, f KeyFlags, stdin io.Reader) ([]ed25519.PrivateKey, error) {
 	d, err := NewDecrypter(ctx, a, f, stdin)
 	if err != nil {
 		return nil, err
@@ -204,7 +203,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	if recipients.IsPGPMessage(text) {
 		message, _ := usertext.Decode(text) // cannot fail: a PGP message is valid text
 		if text, err = d.gpg(usertext.Trim(message)); err != nil {
-			return nil, core.UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
+			return nil, UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
 				"If your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
 		}
 		defer clear(text)
@@ -216,7 +215,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	}
 
 	if _, other := recipients.Identities(text, nil); other == nil {
-		return nil, core.UsageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
+		return nil, UsageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
 	}
 	return nil, d.explainFailure(path, err)
 }
@@ -225,12 +224,12 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 // must clear the result after use.
 func DecryptWithGPG(ctx context.Context, message []byte) ([]byte, error) {
 	var out bytes.Buffer
-	var problem core.LimitedBuffer
+	var problem LimitedBuffer
 	cmd := exec.CommandContext(ctx, "gpg", "--quiet", "--max-output", strconv.Itoa(recipients.MaxIdentity), "--decrypt")
 	cmd.Stdin = bytes.NewReader(message)
 	cmd.Stdout = &out
 	cmd.Stderr = &problem
-	cmd.WaitDelay = core.ProcessWait
+	cmd.WaitDelay = ProcessWait
 	if tty := findTerminal(); tty != "" && os.Getenv("GPG_TTY") == "" {
 		// Tell gpg which terminal to use. gpg's standard streams are pipes, so gpg could not ask for a
 		// passphrase otherwise.

@@ -1,4 +1,4 @@
-package listing
+package core
 
 import (
 	"encoding/json"
@@ -10,8 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/query"
-	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/output"
 )
 
@@ -24,7 +22,7 @@ type ListOptions[T any] struct {
 	format   output.Format
 	verbose  bool
 	Filter   string
-	Units    flagvalue.UnitFlag
+	Units    UnitFlag
 
 	// Readable maps field names to functions that format the field's value for human readers. Set it
 	// only if the output is a terminal, because scripts rely on the format of earlier releases.
@@ -77,10 +75,10 @@ func (l *ListOptions[T]) ParseFilter() (*query.Filter, error) {
 	f, err := query.Parse(l.Filter)
 	var at *query.SyntaxError
 	if errors.As(err, &at) && !strings.ContainsAny(l.Filter, "\t\r\n") {
-		return nil, core.UsageErrorf("%v\n  %s\n  %s^", err, l.Filter, strings.Repeat(" ", at.Column-1))
+		return nil, UsageErrorf("%v\n  %s\n  %s^", err, l.Filter, strings.Repeat(" ", at.Column-1))
 	}
 	if err != nil {
-		return nil, core.UsageErrorf("%v", err)
+		return nil, UsageErrorf("%v", err)
 	}
 	return f, l.checkFilter(f)
 }
@@ -91,7 +89,7 @@ func (l *ListOptions[T]) checkFilter(f *query.Filter) error {
 	var unknown *query.UnknownFieldError
 	switch {
 	case errors.As(err, &unknown):
-		return &core.ExitError{Code: core.ExitUnknownField, Text: err.Error()}
+		return &ExitError{Code: ExitUnknownField, Text: err.Error()}
 	case err != nil:
 		return cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
@@ -101,9 +99,9 @@ func (l *ListOptions[T]) checkFilter(f *query.Filter) error {
 // PrintRows prints the rows. If the user has requested an unknown field, its column shows a
 // placeholder, and the returned error has the exit code ExitUnknownField. With --json, nothing is
 // printed in that case.
-func (l *ListOptions[T]) PrintRows(a *core.App, rows []T) error {
+func (l *ListOptions[T]) PrintRows(a *App, rows []T) error {
 	if l.Overview != nil && a.WantsOverview(l.format) {
-		return core.PrintColumns(a, l.format, l.Overview, rows)
+		return PrintColumns(a, l.format, l.Overview, rows)
 	}
 
 	usual := l.Defaults
@@ -120,7 +118,7 @@ func (l *ListOptions[T]) PrintRows(a *core.App, rows []T) error {
 		return err
 	}
 
-	return errors.Join(core.PrintColumns(a, l.format, columns, rows), err)
+	return errors.Join(PrintColumns(a, l.format, columns, rows), err)
 }
 
 // explainUnknown returns Ganeti's warning about unknown fields, with a hint below it.
@@ -131,7 +129,7 @@ func explainUnknown(unknown, known []string) error {
 			text += "\nhint: " + name + " is not a field" + question
 		}
 	}
-	return &core.ExitError{Code: core.ExitUnknownField, Text: text}
+	return &ExitError{Code: ExitUnknownField, Text: text}
 }
 
 // marks holds the placeholders that are printed for missing values: the short form, and the form for
@@ -172,7 +170,7 @@ type FieldReport struct {
 
 // NewListFieldsCommand returns the command list-fields, which prints the available fields of the given
 // table. The parameter what is the noun for one row, such as "node" or "job".
-func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string) *cobra.Command {
+func NewListFieldsCommand[T any](a *App, table *query.Table[T], what string) *cobra.Command {
 	var noHeaders bool
 	var separator string
 
@@ -194,7 +192,7 @@ func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string
 	return cmd
 }
 
-func listFields[T any](a *core.App, table *query.Table[T], names []string, noHeaders bool, separator string) error {
+func listFields[T any](a *App, table *query.Table[T], names []string, noHeaders bool, separator string) error {
 	var lines [][]string
 	if !noHeaders {
 		lines = append(lines, []string{"Name", "Type", "Title", "Description"})

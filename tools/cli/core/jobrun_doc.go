@@ -12,4 +12,5 @@
 //
 // The job belongs to the cluster, and continues if the command is interrupted or loses its connection.
 // An error in step 2 does not mean that the job has failed.
-package jobrun
+
+package core

@@ -1,9 +1,7 @@
-package jobrun
+package core
 
 import (
 	"strings"
-
-	"rolekey/tools/internal/cli/core"
 
 	"github.com/spf13/cobra"
 )
@@ -75,7 +73,7 @@ func AppendQuery(path, param string) string {
 // WarnOfOwnConnection warns the user that the job will close the SSH connection that the command itself
 // is using. Call it before sending the request, because the connection may close before the answer
 // arrives.
-func (s Submission) WarnOfOwnConnection(a *core.App) {
+func (s Submission) WarnOfOwnConnection(a *App) {
 	a.EndsOwnConnection = !s.DryRun
 	a.PrintWarning("This change revokes the SSH key with which you are logged in, so this connection %s end.", s.ChooseWording("will", "would"))
 	a.PrintWarning("The job continues without it. For the result, log in with another key or ask a colleague:")

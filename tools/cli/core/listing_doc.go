@@ -1,3 +1,4 @@
 // Package listing implements the fields, filters and units of the commands that list nodes and
 // jobs.
-package listing
+
+package core

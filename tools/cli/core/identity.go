@@ -1,4 +1,4 @@
-package keyinput
+package core
 
 import (
 	"crypto/ed25519"
@@ -14,14 +14,13 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/keyboard"
 )
 
 // identity is a file with a person's private keys: age identities, or an SSH key. If the file is
 // protected by a passphrase, the user is asked for the passphrase once, when the keys are first needed.
 type identity struct {
-	a    *core.App
+	a    *App
 	file string
 	text []byte
 	keys []age.Identity // nil while the file still needs its passphrase
@@ -29,13 +28,13 @@ type identity struct {
 
 // ReadIdentity reads a file with age identities or an SSH private key. The caller must call ClearKeys
 // on the result when done.
-func ReadIdentity(a *core.App, file string) (*identity, error) {
+func ReadIdentity(a *App, file string) (*identity, error) {
 	return readIdentityFrom(a, file, a.OpenInput())
 }
 
 var errHasPassphrase = errors.New("it has a passphrase")
 
-func readIdentityFrom(a *core.App, file string, stdin io.Reader) (*identity, error) {
+func readIdentityFrom(a *App, file string, stdin io.Reader) (*identity, error) {
 	text, err := readKeyFile(file, stdin)
 	if err != nil {
 		return nil, err
@@ -51,7 +50,7 @@ func readIdentityFrom(a *core.App, file string, stdin io.Reader) (*identity, err
 // readKeyFile reads a file with a private key; "-" is standard input.
 func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
 	if path != "-" && pubkeys.IsPrivate([]byte(path)) {
-		return nil, core.UsageErrorf("A private key is given where the name of its file is wanted. " +
+		return nil, UsageErrorf("A private key is given where the name of its file is wanted. " +
 			"Other users can see arguments: put the key into a file, or give - and send it to standard input")
 	}
 	text, err := usertext.ReadBytes(path, stdin, recipients.MaxIdentity)

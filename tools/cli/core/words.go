@@ -1,4 +1,4 @@
-package flagvalue
+package core
 
 import (
 	"errors"
@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/cluster/settings"
-	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/suggest"
 )
 
@@ -85,7 +84,7 @@ func CheckWords(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if v, ok := f.Value.(WordFlag); ok && err == nil {
 			if wrong := v.checkWord(); wrong != nil {
-				err = core.BadValue(cmd, f.Name, v.String(), wrong)
+				err = BadValue(cmd, f.Name, v.String(), wrong)
 			}
 		}
 	})
