@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -55,7 +55,7 @@ func showAccess(ctx context.Context, a *core.App, date string, nodes []string) e
 		}
 	}
 	document := map[string][]auditsearch.Access{"nodes": append([]auditsearch.Access{}, answer.Nodes...)}
-	return a.End(ctx, jobend.Ending{JSON: document, Findings: answer.Findings, Verdict: incompleteVerdict})
+	return a.End(ctx, jobresult.Ending{JSON: document, Findings: answer.Findings, Verdict: incompleteVerdict})
 }
 
 // holderRow is a row of the table of holders: the kind, the name, the keys and the details.

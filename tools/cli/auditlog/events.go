@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 	"rolekey/tools/internal/suggest"
 )
@@ -123,7 +123,7 @@ func (c *eventsCommand) run(ctx context.Context) error {
 		}
 	}
 	document := map[string][]wire.AuditLine{"events": append([]wire.AuditLine{}, answer.Events...)}
-	return a.End(ctx, jobend.Ending{JSON: document, Findings: answer.Findings, Verdict: incompleteVerdict})
+	return a.End(ctx, jobresult.Ending{JSON: document, Findings: answer.Findings, Verdict: incompleteVerdict})
 }
 
 // buildQuery checks the options, and returns them as a query.

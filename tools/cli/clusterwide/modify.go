@@ -11,8 +11,8 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/cli/keys"
-	"rolekey/tools/internal/jobend"
 )
 
 // clusterChange holds the flags of gnt-cluster modify.
@@ -89,7 +89,7 @@ type clusterModified struct {
 
 // changeCluster submits a job that changes the whole cluster.
 func changeCluster(ctx context.Context, a *core.App, s core.Submission, path string, body any) error {
-	return core.RunJob(ctx, a, s, http.MethodPut, path, body, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, s, http.MethodPut, path, body, func(e *jobresult.Ending) error {
 		e.JSON = clusterModified{core.DescribeClusterChange(e.Job), e.Job.Remaining}
 		return nil
 	})

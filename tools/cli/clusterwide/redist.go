@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // NewRedistConfCommand returns the command "gnt-cluster redist-conf".
@@ -24,7 +24,7 @@ func NewRedistConfCommand(a *core.App) *cobra.Command {
 			if force {
 				path = core.AppendQuery(path, "even-if-drained=1")
 			}
-			return core.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil, func(e *jobend.Ending) error {
+			return core.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil, func(e *jobresult.Ending) error {
 				e.JSON = core.DescribeClusterChange(e.Job)
 				return nil
 			})

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -64,7 +64,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 		}
 	}
 
-	return a.End(ctx, jobend.Ending{Printed: r.Remaining.ListFindings()})
+	return a.End(ctx, jobresult.Ending{Printed: r.Remaining.ListFindings()})
 }
 
 func summarizeRemaining(r wire.Remaining) string {

@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"rolekey/internal/report/finding"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // End prints the result of a command, and any findings about parts of the change that are not yet in
 // effect. If there are such parts, it returns an ExitError with ExitPending.
-func (a *App) End(ctx context.Context, e jobend.Ending) error {
+func (a *App) End(ctx context.Context, e jobresult.Ending) error {
 	var reader finding.Reader
 	// DescribeReader queries noded, so call it only if there are findings to print.
 	if len(e.Findings)+len(e.Job.ListFindings()) > 0 {
@@ -19,7 +19,7 @@ func (a *App) End(ctx context.Context, e jobend.Ending) error {
 	e.Quiet = e.Quiet || a.AsJSON
 	e.AsJSON = a.AsJSON && e.JSON != nil
 	e.IsTerminal = a.IsInteractive()
-	out, err := jobend.Render(e, reader)
+	out, err := jobresult.Render(e, reader)
 
 	for _, line := range out.Lines {
 		if line.IsNote {
@@ -41,8 +41,8 @@ func (a *App) End(ctx context.Context, e jobend.Ending) error {
 }
 
 // EndWithError prints what a job had reported before the command failed, and returns the given error.
-func (a *App) EndWithError(ctx context.Context, e jobend.Ending, cause error) error {
+func (a *App) EndWithError(ctx context.Context, e jobresult.Ending, cause error) error {
 	// Ignore the result of End, because cause determines the exit code.
-	_ = a.End(ctx, jobend.Ending{Job: e.Job, Findings: e.Findings, View: e.View, DryRun: e.DryRun, Failed: true})
+	_ = a.End(ctx, jobresult.Ending{Job: e.Job, Findings: e.Findings, View: e.View, DryRun: e.DryRun, Failed: true})
 	return cause
 }

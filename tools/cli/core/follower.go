@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -28,7 +28,7 @@ func NewOwnFollower(a *App, id int64) JobFollower {
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
 		s.ClearStatus()
-		if !jobend.IsKeptForEnd(text) {
+		if !jobresult.IsKeptForEnd(text) {
 			s.PrintLine(text)
 		}
 	})
@@ -36,7 +36,7 @@ func NewOwnFollower(a *App, id int64) JobFollower {
 
 	printLogLine := f.Line
 	f.Line = func(l wire.LogEntry) {
-		if !jobend.IsKeptForEnd(l.Text) {
+		if !jobresult.IsKeptForEnd(l.Text) {
 			printLogLine(l)
 		}
 	}
@@ -55,13 +55,13 @@ func buildFollower(s *output.Screen, id int64, printProgress func(string)) JobFo
 		Line:   func(l wire.LogEntry) { s.PrintLine(FormatLogTime(l.Time) + " " + l.Text) },
 		Progress: func(p wire.Progress) {
 			if !s.IsTerminal() {
-				printProgress(jobend.LocalizeTimes(p.Text))
+				printProgress(jobresult.LocalizeTimes(p.Text))
 			}
 		},
 		Update: func(j *JobState) {
 			text := ""
 			if n := len(j.Progress); n > 0 {
-				text = jobend.LocalizeTimes(j.Progress[n-1].Text)
+				text = jobresult.LocalizeTimes(j.Progress[n-1].Text)
 			}
 
 			switch {
@@ -94,7 +94,7 @@ func NewPlainFollower(a *App, id int64) JobFollower {
 	// Skip duplicate lines, because a new master that resumes the job may log a line again.
 	printed := map[string]bool{}
 	f.Line = func(l wire.LogEntry) {
-		if !jobend.IsKeptForEnd(l.Text) && !printed[l.Text] {
+		if !jobresult.IsKeptForEnd(l.Text) && !printed[l.Text] {
 			printed[l.Text] = true
 			screen.PrintLine(output.TrimInfoLabel(l.Text))
 		}
@@ -108,7 +108,7 @@ func NewPlainFollower(a *App, id int64) JobFollower {
 
 		shown := *j
 		shown.Progress = slices.DeleteFunc(slices.Clone(j.Progress), func(p wire.Progress) bool {
-			return jobend.IsKeptForEnd(p.Text)
+			return jobresult.IsKeptForEnd(p.Text)
 		})
 		update(&shown)
 	}
@@ -119,8 +119,8 @@ func NewPlainFollower(a *App, id int64) JobFollower {
 // ShortenEnding keeps the final output from repeating the job's log. If NewPlainFollower has printed
 // log lines on a terminal, those lines already say how many nodes have the change. ShortenEnding then
 // removes the job's progress lines from e, except those that list offline nodes, and returns true.
-func ShortenEnding(a *App, e *jobend.Ending) bool {
-	isPrinted := func(line string) bool { return !jobend.IsKeptForEnd(line) }
+func ShortenEnding(a *App, e *jobresult.Ending) bool {
+	isPrinted := func(line string) bool { return !jobresult.IsKeptForEnd(line) }
 	hasPrintedLog := a.IsInteractive() && slices.ContainsFunc(e.Job.Log, isPrinted)
 	if !hasPrintedLog {
 		return false

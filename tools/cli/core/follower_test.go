@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 	"rolekey/tools/internal/termtest"
 )
@@ -17,7 +17,7 @@ func TestFollowOnATerminal(t *testing.T) {
 	var b bytes.Buffer
 	s := output.NewTerminal(&b, func() int { return 60 })
 	f := NewFollower(s, 7)
-	j := &JobState{jobend.Job{Status: "queued"}}
+	j := &JobState{jobresult.Job{Status: "queued"}}
 	f.Update(j)
 	j.Status = "running"
 	for i := range 3 {

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/output"
 )
@@ -33,7 +33,7 @@ func confirmLostFiles(ctx context.Context, a *App, lost finding.List) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	for _, line := range jobend.FormatInFull(lost, a.DescribeReader(ctx)) {
+	for _, line := range jobresult.FormatInFull(lost, a.DescribeReader(ctx)) {
 		a.PrintWarning("%s", line)
 	}
 	return a.RequireConfirmation("Copy what you need from there first. Continue?")
@@ -53,7 +53,7 @@ func findLostFiles(ctx context.Context, a *App, verb, path string, body any) fin
 		return nil
 	}
 	state, _ := AwaitJob(ctx, a, id, NewFollower(output.NewScreen(io.Discard), id))
-	return state.ListFindings().SelectCode(jobend.CodeLostFiles)
+	return state.ListFindings().SelectCode(jobresult.CodeLostFiles)
 }
 
 // ConfirmLosses asks the user before "gnt-cluster grants confirm" overwrites or deletes files that

@@ -4,7 +4,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // LastKeys is part of a command's JSON output. It says whether the change has left no administrator who
@@ -16,7 +16,7 @@ type LastKeys struct {
 }
 
 // DecodeLastKeys reads LastKeys from a job's result.
-func DecodeLastKeys(job jobend.Job) LastKeys {
+func DecodeLastKeys(job jobresult.Job) LastKeys {
 	return LastKeys{
 		LastLogin:     len(job.SelectResults(opcode.ResultLastLogin)) > 0,
 		LastRecipient: len(job.SelectResults(opcode.ResultLastRecipient)) > 0,
@@ -35,7 +35,7 @@ type ClusterChanged struct {
 // ListNotLocked is for a job that has changed the autolock setting or the keys for unlocking. It
 // returns the candidates that have not yet applied the change to their disks, according to the job's
 // results.
-func ListNotLocked(job jobend.Job) []cluster.Name {
+func ListNotLocked(job jobresult.Job) []cluster.Name {
 	names := []cluster.Name{}
 	for _, name := range job.SelectResults(opcode.ResultNotLocked) {
 		names = append(names, cluster.Name(name))
@@ -44,6 +44,6 @@ func ListNotLocked(job jobend.Job) []cluster.Name {
 }
 
 // DescribeClusterChange builds the JSON output for a job that has changed the cluster.
-func DescribeClusterChange(job jobend.Job) ClusterChanged {
+func DescribeClusterChange(job jobresult.Job) ClusterChanged {
 	return ClusterChanged{job.ID, job.Unreachable, job.ListIncomplete()}
 }

@@ -10,19 +10,19 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
 // JobState is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
 // its whole log so far.
-type JobState struct{ jobend.Job }
+type JobState struct{ jobresult.Job }
 
 // JobDescriber is a command's callback for a job that has succeeded. It sets the JSON and the result
 // message in the Ending, and prints whatever belongs on standard output. It need not report the job's
 // findings, because App.End does that.
-type JobDescriber func(*jobend.Ending) error
+type JobDescriber func(*jobresult.Ending) error
 
 // RunJob submits a job, waits for it, and prints its result. If the job succeeds but its change is not
 // fully in effect, the returned error has the exit code ExitPending. If s.Submit is set, RunJob
@@ -55,7 +55,7 @@ func FollowJob(ctx context.Context, a *App, s Submission, id int64, describe Job
 	}
 
 	state, err := AwaitJob(ctx, a, id, newFollower(a, id))
-	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
+	e := jobresult.Ending{Job: state.Job, DryRun: s.DryRun}
 	err = cmp.Or(err, state.DecodeError(id))
 	if err == nil {
 		err = describe(&e)
@@ -93,8 +93,8 @@ func countNodes(ctx context.Context, a *App) int {
 // command that changes something uses RunJob or FollowJob instead, which also report the parts of the
 // change that are not yet in effect.
 func AwaitJob(ctx context.Context, a *App, id int64, f JobFollower) (JobState, error) {
-	req := wire.WaitRequest{Fields: jobend.ListFields()}
-	state := JobState{jobend.Job{ID: id}}
+	req := wire.WaitRequest{Fields: jobresult.ListFields()}
+	state := JobState{jobresult.Job{ID: id}}
 	shown := 0 // the number of lines of progress that f has received
 
 	for {

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -65,7 +65,7 @@ func BuildReport(j wire.Job) Report {
 		RequestID:   j.RequestID,
 	}
 
-	job := jobend.ConvertJob(j)
+	job := jobresult.ConvertJob(j)
 	r.Findings = job.ListFindings()
 
 	for _, op := range j.OpLog {
@@ -179,13 +179,13 @@ func (r Report) ListItems(a *core.App) []output.Item {
 
 func (r Report) listProgress() (lines []string) {
 	for _, p := range r.Progress {
-		lines = append(lines, output.FormatTime(p.Time)+" "+jobend.LocalizeTimes(p.Text))
+		lines = append(lines, output.FormatTime(p.Time)+" "+jobresult.LocalizeTimes(p.Text))
 	}
 	return lines
 }
 
 func (r Report) listUnreachable() (lines []string) {
-	for _, f := range r.Findings.SelectCode(jobend.CodeUnconfirmed) {
+	for _, f := range r.Findings.SelectCode(jobresult.CodeUnconfirmed) {
 		for _, node := range f.Subjects {
 			lines = append(lines, node.Name+": "+node.Detail)
 		}
@@ -197,7 +197,7 @@ func (r Report) listUnreachable() (lines []string) {
 // the findings about nodes that have not confirmed the change, because ListItems already shows those
 // nodes.
 func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
-	list := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == jobend.CodeUnconfirmed })
+	list := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == jobresult.CodeUnconfirmed })
 	if len(list) == 0 {
 		return
 	}
@@ -206,7 +206,7 @@ func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
 		title = "findings:"
 	}
 	a.PrintData("%s%s", indent, title)
-	for _, line := range jobend.FormatInFull(list, a.DescribeReader(ctx)) {
+	for _, line := range jobresult.FormatInFull(list, a.DescribeReader(ctx)) {
 		a.PrintData("%s  %s", indent, line)
 	}
 }

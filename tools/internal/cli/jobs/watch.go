@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -53,7 +53,7 @@ func watchJob(ctx context.Context, a *core.App, id int64, f core.JobFollower) er
 	if err != nil {
 		return err
 	}
-	e := jobend.Ending{Job: state.Job, View: jobend.ShowAfterLog}
+	e := jobresult.Ending{Job: state.Job, View: jobresult.ShowAfterLog}
 	if err := state.DecodeError(id); err != nil {
 		return a.EndWithError(ctx, e, err)
 	}
@@ -154,7 +154,7 @@ func waitSilently(ctx context.Context, a *core.App, id int64) error {
 	case state.Status != "success":
 		return &core.ExitError{Code: core.ExitFailed, Text: ""}
 	}
-	return a.End(ctx, jobend.Ending{Job: state.Job, View: jobend.ShowOpen})
+	return a.End(ctx, jobresult.Ending{Job: state.Job, View: jobresult.ShowOpen})
 }
 
 // watchedLine is one line of output of "gnt-job watch --json": a log message or a progress update.

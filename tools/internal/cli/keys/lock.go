@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -84,7 +84,7 @@ func ChangeLock(ctx context.Context, a *core.App, s core.Submission, f LockFlags
 // putLock runs the job that changes autolock or the unlock key. The output lists the nodes that have
 // not yet applied the change to their disks.
 func putLock(ctx context.Context, a *core.App, s core.Submission, body wire.LockSet) error {
-	return core.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobresult.Ending) error {
 		e.JSON = lockChanged{core.DescribeClusterChange(e.Job), core.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
 		if body.On != nil && *body.On && !s.DryRun {
 			a.PrintNote("Autolock is on. After a reboot, a master candidate waits for a person, unless its TPM is enrolled.")

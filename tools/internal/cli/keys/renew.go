@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/jobend"
 )
 
 // renewFlags are the flags of gnt-cluster renew-crypto.
@@ -254,10 +254,10 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *ownCertifica
 		findings = append(findings, own.warnings...)
 	}
 	if !f.Any() {
-		return a.End(ctx, jobend.Ending{JSON: out, Findings: findings, DryRun: f.DryRun})
+		return a.End(ctx, jobresult.Ending{JSON: out, Findings: findings, DryRun: f.DryRun})
 	}
 
-	return core.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobresult.Ending) error {
 		out.Job = &e.Job.ID
 		out.Unreachable = e.Job.Unreachable
 		out.Remaining = e.Job.Remaining

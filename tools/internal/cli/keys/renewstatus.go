@@ -9,8 +9,8 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/cli/jobs"
-	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -83,7 +83,7 @@ func listLaggingNodes(left wire.Renewals) []output.Item {
 // finished.
 func fetchRunningRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
 	j, err := fetchNewestRenewal(ctx, a)
-	if state := (jobend.Job{Status: j.Status}); err == nil && state.IsFinished() {
+	if state := (jobresult.Job{Status: j.Status}); err == nil && state.IsFinished() {
 		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("No renewal is running: the newest, job %d, has finished: %s", j.ID, j.Status)}
 	}
 	return j, err
@@ -110,7 +110,7 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 	default:
 		err = state.DecodeError(j.ID)
 	}
-	return a.EndWithError(ctx, jobend.Ending{Job: state.Job}, err) // err is nil if the job was canceled as requested
+	return a.EndWithError(ctx, jobresult.Ending{Job: state.Job}, err) // err is nil if the job was canceled as requested
 }
 
 // resumeRenewal waits for the newest job that renews keys, and reports its outcome.
@@ -119,7 +119,7 @@ func resumeRenewal(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
-	return core.FollowJob(ctx, a, core.Submission{Plain: true}, j.ID, func(e *jobend.Ending) error {
+	return core.FollowJob(ctx, a, core.Submission{Plain: true}, j.ID, func(e *jobresult.Ending) error {
 		core.ShortenEnding(a, e)
 		return nil
 	})

@@ -21,7 +21,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -133,14 +133,14 @@ func admitNode(ctx context.Context, a *core.App, s core.Submission, req wire.Adm
 		return previewAdmission(ctx, a, req)
 	}
 
-	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
+	admit := func(e *jobresult.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
 		warnOfOwnKey(ctx, a, s, string(req.Name))
 		s.Plain = true
 		return core.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
 
-	var e jobend.Ending
+	var e jobresult.Ending
 	if err := admit(&e); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ type addPreview struct {
 }
 
 func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
-	e := jobend.Ending{JSON: addPreview{req.Name, req.Readd, true}}
+	e := jobresult.Ending{JSON: addPreview{req.Name, req.Readd, true}}
 	if !a.AsJSON {
 		a.PrintResult("Dry run: would create a join token for %s.", req.Name)
 	}
@@ -183,7 +183,7 @@ func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
 
 // printAdmission requests a join token from the master and prints it. With --json, it stores the token
 // in e.JSON instead.
-func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.Ending) error {
+func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobresult.Ending) error {
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -55,7 +55,7 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 }
 
 func decideHostKeys(a *core.App, cmd *cobra.Command, s core.Submission, node string, d wire.HostKeysDecision) error {
-	return core.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobend.Ending) error {
+	return core.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobresult.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = out
 		if !a.AsJSON {

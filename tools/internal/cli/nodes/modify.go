@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // NewModifyCommand returns the command "gnt-node modify".
@@ -84,7 +84,7 @@ func modifyNode(
 		warnOfOwnKey(ctx, a, s, node)
 	}
 
-	describe := func(e *jobend.Ending) error { return describeModification(ctx, a, s, e, node, m) }
+	describe := func(e *jobresult.Ending) error { return describeModification(ctx, a, s, e, node, m) }
 	err := core.ChangeNode(ctx, a, s, http.MethodPost, path, m, describe)
 
 	refusal, isRefused := errors.AsType[*core.PrereqError](err)

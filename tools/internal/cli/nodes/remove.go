@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // NewRemoveCommand returns the command "gnt-node remove".
@@ -29,7 +29,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			}
 
 			warnOfOwnKey(cmd.Context(), a, s, args[0])
-			err := core.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
+			err := core.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobresult.Ending) error {
 				job := e.Job
 				e.JSON = roleChanged{
 					ModifyReport: ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable},
@@ -55,7 +55,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 
 // hasLastingAccess reports whether, according to the job, the removed machine will accept a revoked
 // credential indefinitely. In that case, the job's finding already tells the user to run "noded leave".
-func hasLastingAccess(job jobend.Job, node string) bool {
+func hasLastingAccess(job jobresult.Job, node string) bool {
 	return slices.ContainsFunc(job.Remaining, func(e remaining.Entry) bool {
 		return e.Reason == remaining.RemovedMachine && e.Until == nil && namesNode(node, e.Node)
 	})
@@ -63,7 +63,7 @@ func hasLastingAccess(job jobend.Job, node string) bool {
 
 // describeRemoval sets the result message for the removal of a node. Without a terminal, the message is
 // printed only if the job has a summary of remaining access, or if the removal is not fully in effect.
-func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
+func describeRemoval(ctx context.Context, a *core.App, e *jobresult.Ending, node string) {
 	e.Result = "Node " + node + " is removed."
 	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
 	e.ChangesNode = true

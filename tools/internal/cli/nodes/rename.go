@@ -7,7 +7,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // NewRenameCommand returns the command "gnt-node rename".
@@ -25,7 +25,7 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 			}
 
 			return core.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
-				wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
+				wire.NodeRename{NewName: string(to)}, func(e *jobresult.Ending) error {
 					out, err := decodeNodeChange(e.Job, args[0])
 					e.JSON = out
 					if !a.AsJSON && len(out.Changes) > 0 {

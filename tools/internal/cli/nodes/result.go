@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -40,7 +40,7 @@ type roleChanged struct {
 // decodeNodeChange returns the changes that a job has made to a node. The job's result is a list of
 // name-value pairs. Some pairs describe no change, but report that the job is incomplete on some node.
 // These pairs are left out.
-func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
+func decodeNodeChange(job jobresult.Job, node string) (ModifyReport, error) {
 	changes, err := job.DecodeChanges()
 	changes = slices.DeleteFunc(changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	return ModifyReport{job.ID, node, changes, job.Unreachable}, err
@@ -51,7 +51,7 @@ func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 // changed flags, which scripts parse. A terminal also gets that list for a dry run, and if no single
 // sentence describes the changes. If nothing changed, a note replaces the sentence or the list.
 func describeModification(
-	ctx context.Context, a *core.App, s core.Submission, e *jobend.Ending, node string, m wire.NodeModify,
+	ctx context.Context, a *core.App, s core.Submission, e *jobresult.Ending, node string, m wire.NodeModify,
 ) error {
 	report, err := decodeNodeChange(e.Job, node)
 	e.JSON = roleChanged{ModifyReport: report, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
@@ -97,7 +97,7 @@ func wantsSentence(a *core.App) bool {
 
 // describeRoleChange sets the result in e to a sentence about the node's changed flags, such as
 // "Demoted node2". It returns false if no single sentence covers all the changes.
-func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node string, changes [][2]string) bool {
+func describeRoleChange(ctx context.Context, a *core.App, e *jobresult.Ending, node string, changes [][2]string) bool {
 	var m *wire.Map
 	if slices.Contains(changes, promoted) || slices.Contains(changes, demoted) {
 		m = fetchMap(ctx, a)
@@ -130,7 +130,7 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 
 // setResultWithReceipt sets e.Result to the given text, followed by the job's receipt. The receipt is a
 // finding that says what the nodes have revoked. It is removed from e, so that it is not printed twice.
-func setResultWithReceipt(e *jobend.Ending, done string) {
+func setResultWithReceipt(e *jobresult.Ending, done string) {
 	e.Result = done
 	isReceipt := func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt }
 	if i := slices.IndexFunc(e.Job.Findings, isReceipt); i >= 0 {
@@ -142,7 +142,7 @@ func setResultWithReceipt(e *jobend.Ending, done string) {
 // useTypedName replaces the node's full name with the name that the user typed. It does so in the
 // findings that summarize the node's remaining access or report the node's promotion. JSON output keeps
 // the full name.
-func useTypedName(a *core.App, e *jobend.Ending, node string) {
+func useTypedName(a *core.App, e *jobresult.Ending, node string) {
 	for i, f := range e.Job.Findings {
 		if a.AsJSON || len(f.Subjects) != 1 {
 			continue
@@ -171,7 +171,7 @@ func namesNode(ref string, name cluster.Name) bool {
 // noteSingleVoter adds a line to the result if the master is the only voter. It assumes so if there are
 // fewer than three candidates. The current number of voters could mislead, because with three or more
 // candidates the master adds voters in the background.
-func noteSingleVoter(e *jobend.Ending, m *wire.Map) {
+func noteSingleVoter(e *jobresult.Ending, m *wire.Map) {
 	if m != nil && len(m.Candidates) < 3 {
 		e.Details = append(e.Details, "Only "+string(m.MasterName)+" votes, so nothing can be changed while it is down. "+
 			"Three master candidates survive the loss of any one.")
@@ -191,7 +191,7 @@ func fetchMap(ctx context.Context, a *core.App) *wire.Map {
 }
 
 // describeUnchanged returns the message for a job that has changed none of the node's flags.
-func describeUnchanged(job jobend.Job, node string, m wire.NodeModify) string {
+func describeUnchanged(job jobresult.Job, node string, m wire.NodeModify) string {
 	isOnlyRole := m.MasterCandidate != nil && !hasOtherSettings(m)
 	switch {
 	case len(job.Progress) > 0:

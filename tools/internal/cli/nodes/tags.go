@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/remaining"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // tagTarget describes what a tag command acts on: a node or the cluster.
@@ -68,12 +68,12 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 				return err
 			}
 
-			return core.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
+			return core.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobresult.Ending) error {
 				if !a.AsJSON && !s.DryRun {
 					a.PrintNote(done, cmp.Or(strings.Join(args[:of.named], ""), "the cluster"), strings.Join(tags, ", "))
 				}
 				if of.named == 0 && len(args) > 1 && isNodeName(cmd.Context(), a, args[0]) {
-					e.Findings = append(e.Findings, jobend.ConvertWarnings(
+					e.Findings = append(e.Findings, jobresult.ConvertWarnings(
 						args[0]+" is a node, but this command changes the tags of the cluster. For those of a node: gnt-node "+word+" NODE TAG")...)
 				}
 

@@ -20,7 +20,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -134,7 +134,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		case f.s.Submit:
 			return reportSubmittedTeam(ctx, a, out, f.s)
 		default:
-			err = core.FollowJob(ctx, a, f.s, out.Job, func(e *jobend.Ending) error {
+			err = core.FollowJob(ctx, a, f.s, out.Job, func(e *jobresult.Ending) error {
 				isApplied = true
 				return describeTeamJob(a, e, out, f.s)
 			})
@@ -218,7 +218,7 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s co
 	}
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
 
-	e := jobend.Ending{Job: jobend.Job{Findings: plan.Findings}, DryRun: s.DryRun}
+	e := jobresult.Ending{Job: jobresult.Job{Findings: plan.Findings}, DryRun: s.DryRun}
 	// a.End adds the "findings" field to the JSON itself.
 	out.Findings = nil
 	if s.DryRun {
@@ -239,17 +239,17 @@ func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s co
 	if !a.AsJSON {
 		a.PrintData("JobID: %d", out.Job)
 	}
-	return a.End(ctx, jobend.Ending{
+	return a.End(ctx, jobresult.Ending{
 		JSON:     out,
 		Findings: convertKeptAccess(out.NotRevoked, s),
-		Printed:  jobend.ConvertWarnings(out.Warnings...),
+		Printed:  jobresult.ConvertWarnings(out.Warnings...),
 		Verdict:  "The job does not take all access that the file takes away.",
 	})
 }
 
 // describeTeamJob fills in e, the final report of "admin apply", after the command's job has succeeded.
 // The report combines the master's plan with the job's results.
-func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s core.Submission) error {
+func describeTeamJob(a *core.App, e *jobresult.Ending, out teamApplied, s core.Submission) error {
 	job := e.Job
 	done, err := decodeAccessChange(job, "")
 	if err != nil {
@@ -278,9 +278,9 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s core.Subm
 
 // describeTeam adds the master's plan for a team file to e, the command's final report. Without --json,
 // describeTeam also prints the planned or applied changes.
-func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s core.Submission) {
+func describeTeam(a *core.App, e *jobresult.Ending, out teamApplied, s core.Submission) {
 	e.JSON = out
-	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
+	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobresult.ConvertWarnings(out.Warnings...)...)
 	if len(out.NotRevoked) > 0 {
 		e.Verdict = "Not all access that the file takes away was taken."
 	}

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // accessChanged is the JSON output of the commands that change one person's access.
@@ -40,7 +40,7 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 		verb = http.MethodDelete
 	}
 
-	return core.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobend.Ending) error {
+	return core.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobresult.Ending) error {
 		out, err := decodeAccessChange(e.Job, name)
 		if err != nil {
 			return err
@@ -76,7 +76,7 @@ func (f *accessFlags) addQuery(path string) string {
 	return path
 }
 
-func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
+func decodeAccessChange(job jobresult.Job, name string) (accessChanged, error) {
 	out := accessChanged{
 		Job:         job.ID,
 		Name:        name,
@@ -119,7 +119,7 @@ var accessWords = map[string]string{
 // describeAccessChange reports what has changed in a person's access. It normally prints the changes to
 // standard output. After a removal, or if standard output is reserved for a certificate or JSON, it
 // puts the text into the command's final report e instead.
-func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, action string, s core.Submission) {
+func describeAccessChange(a *core.App, e *jobresult.Ending, out accessChanged, action string, s core.Submission) {
 	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
 	}
@@ -180,7 +180,7 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 //
 // A summary is needed if somebody was removed, or if a check for remaining access gave no result. The
 // summary is omitted if a finding already marks the change as incomplete.
-func summarizeAccess(e *jobend.Ending, removed []string, s core.Submission) {
+func summarizeAccess(e *jobresult.Ending, removed []string, s core.Submission) {
 	list := e.Job.ListFindings()
 	addLine := func(text string) {
 		e.Details = append(e.Details, text)

@@ -18,7 +18,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -44,7 +44,7 @@ func newAdminFoundCommand(a *core.App) *cobra.Command {
 				printSources(a, r.Sources)
 				printFound(a, r)
 			}
-			return a.End(cmd.Context(), jobend.Ending{JSON: r, Findings: listUnaskedNodes(r.FoundKeys), Verdict: "The list may be incomplete."})
+			return a.End(cmd.Context(), jobresult.Ending{JSON: r, Findings: listUnaskedNodes(r.FoundKeys), Verdict: "The list may be incomplete."})
 		},
 	})
 }

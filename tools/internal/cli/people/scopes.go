@@ -11,8 +11,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -34,7 +34,7 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 		return err
 	}
 
-	e := jobend.Ending{Verdict: "The list may not hold on " + string(got.Node) + "."}
+	e := jobresult.Ending{Verdict: "The list may not hold on " + string(got.Node) + "."}
 	if a.AsJSON && format.Fields == "" {
 		e.JSON = got
 	} else if err := printRootAccess(a, got, format); err != nil {

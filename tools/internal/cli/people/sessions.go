@@ -6,7 +6,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -28,7 +28,7 @@ func NewSessionsCommand(a *core.App) *cobra.Command {
 					return err
 				}
 			}
-			return a.End(cmd.Context(), jobend.Ending{JSON: list, Findings: listMissingSessions(list.Problems), Verdict: "The list is incomplete."})
+			return a.End(cmd.Context(), jobresult.Ending{JSON: list, Findings: listMissingSessions(list.Problems), Verdict: "The list is incomplete."})
 		},
 	})
 }

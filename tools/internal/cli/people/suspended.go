@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // NewSuspendedCommand returns the "gnt-cluster suspended" command.
@@ -36,7 +36,7 @@ func listSuspended(ctx context.Context, a *core.App) error {
 		printSuspended(a, got)
 	}
 
-	e := jobend.Ending{JSON: got, Verdict: "Revocations may have been lost in the recovery."}
+	e := jobresult.Ending{JSON: got, Verdict: "Revocations may have been lost in the recovery."}
 	for _, entry := range got.Entries {
 		e.Printed = append(e.Printed, finding.Finding{
 			Code:     "returned-access",

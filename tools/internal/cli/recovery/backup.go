@@ -22,7 +22,7 @@ import (
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -118,7 +118,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 		a.PrintNote("Wrote %s.", path)
 	}
 
-	e := jobend.Ending{Findings: listBackupProblems(about), Verdict: "The backup is written, but should be replaced."}
+	e := jobresult.Ending{Findings: listBackupProblems(about), Verdict: "The backup is written, but should be replaced."}
 	if a.AsJSON && path != "-" {
 		e.JSON = about
 	} else {

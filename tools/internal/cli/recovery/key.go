@@ -21,7 +21,7 @@ import (
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 )
 
 // newKeyFlags are the flags of gnt-cluster recovery-key new.
@@ -195,10 +195,10 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 		}
 	}
 
-	e := jobend.Ending{JSON: done, Result: fmt.Sprintf("Map %s contains the new recovery key.", done.Version)}
+	e := jobresult.Ending{JSON: done, Result: fmt.Sprintf("Map %s contains the new recovery key.", done.Version)}
 	for _, node := range done.Missed {
 		e.Findings = append(e.Findings, finding.Finding{
-			Code:     jobend.CodeUnconfirmed,
+			Code:     jobresult.CodeUnconfirmed,
 			Severity: finding.Warning,
 			Subjects: finding.AboutNode(node, "it does not answer"),
 			Text:     "the old recovery key is still accepted",

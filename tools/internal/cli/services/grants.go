@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -117,9 +117,9 @@ func followGrants(ctx context.Context, a *core.App, s core.Submission, t *output
 // have printed the plan.
 func awaitGrants(ctx context.Context, a *core.App, s core.Submission, plan wire.GrantsPlan) error {
 	out := GrantsChanged{plan, []wire.Unreachable{}}
-	warnings := jobend.ConvertWarnings(plan.Warnings...)
+	warnings := jobresult.ConvertWarnings(plan.Warnings...)
 	if plan.Job == 0 || (s.Submit && a.AsJSON) {
-		e := jobend.Ending{JSON: out, Printed: warnings, Findings: plan.Known, DryRun: s.DryRun}
+		e := jobresult.Ending{JSON: out, Printed: warnings, Findings: plan.Known, DryRun: s.DryRun}
 		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun {
 			// Nodes are affected, but no job tracks the delivery. One of plan.Warnings explains why.
 			e.Findings = append(e.Findings, describeMissingJob())
@@ -127,7 +127,7 @@ func awaitGrants(ctx context.Context, a *core.App, s core.Submission, plan wire.
 		return a.End(ctx, e)
 	}
 
-	return core.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
+	return core.FollowJob(ctx, a, s, plan.Job, func(e *jobresult.Ending) error {
 		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
 		e.JSON = out
 		e.Printed = warnings
@@ -144,7 +144,7 @@ func describeMissingJob() finding.Finding {
 		Code:     "not-awaited",
 		Severity: finding.Unknown,
 		Text:     "no job checks that the nodes get the change",
-		Remedies: []finding.Remedy{jobend.AdviseGrantsStatus()},
+		Remedies: []finding.Remedy{jobresult.AdviseGrantsStatus()},
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/jobend"
+	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/internal/output"
 )
 
@@ -101,13 +101,13 @@ func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) 
 	ended := got.Ended
 	got.Ended = nil // a.End adds all findings to the JSON itself
 
-	e := jobend.Ending{JSON: got, Findings: ended}
+	e := jobresult.Ending{JSON: got, Findings: ended}
 	if got.Revoked == nil {
 		return a.End(ctx, e)
 	}
 
 	id := got.Revoked.Job
-	e.Findings = append(e.Findings, jobend.ConvertWarnings(got.Revoked.Warnings...)...)
+	e.Findings = append(e.Findings, jobresult.ConvertWarnings(got.Revoked.Warnings...)...)
 	if id == 0 {
 		// No job tracks the delivery of the revocation lists. One of the master's warnings explains
 		// why.

@@ -1,4 +1,4 @@
-package jobend
+package jobresult
 
 import (
 	"fmt"

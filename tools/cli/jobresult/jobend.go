@@ -1,4 +1,4 @@
-// Package jobend produces a command's final output and exit code. [Render] turns the findings of a job,
+// Package jobresult produces a command's final output and exit code. [Render] turns the findings of a job,
 // or of an operation without a job, into text, JSON and an exit code. It prints nothing and calls no
 // daemon.
 //
@@ -22,7 +22,7 @@
 //     or a count. The resulting finding is open in all three cases.
 //
 // None of this parsing affects the exit code.
-package jobend
+package jobresult
 
 import (
 	"bytes"
