@@ -7,7 +7,7 @@ import (
 	"rolekey/tools/cli/auditlog"
 	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/cli/jobs"
+	"rolekey/tools/cli/jobs"
 	"rolekey/tools/internal/cli/keys"
 	"rolekey/tools/internal/cli/nodes"
 	"rolekey/tools/internal/cli/people"

@@ -70,7 +70,7 @@ var mentions = []string{
 	"noded/enroll/restore.go discardRestore",
 	"tools/cli/misuse.go",
 	"tools/cli/core/onmaster.go CheckOnMaster",
-	"tools/internal/cli/jobs/overview.go nameCommand",
+	"tools/cli/jobs/overview.go nameCommand",
 	"tools/internal/cli/nodes/add.go printAdmission",
 
 	// These repeat the user's own command, and say where it is accepted.

@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/cli/jobs"
+	"rolekey/tools/cli/jobs"
 	"rolekey/tools/internal/output"
 )
 
