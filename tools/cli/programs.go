@@ -8,7 +8,7 @@ import (
 	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobs"
-	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/cli/keys"
 	"rolekey/tools/internal/cli/nodes"
 	"rolekey/tools/internal/cli/people"
 	"rolekey/tools/internal/cli/recovery"

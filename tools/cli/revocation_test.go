@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state/statetest"
-	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/cli/keys"
 )
 
 // TestCommandsShowRemainingAccess: without a terminal, each command that takes access away warns

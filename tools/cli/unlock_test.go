@@ -20,7 +20,7 @@ import (
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
 	"rolekey/seal"
-	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/cli/keys"
 )
 
 // person returns an administrator's identity file and recipient.

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/cli/keys"
 )
 
 // clusterChange holds the flags of gnt-cluster modify.
