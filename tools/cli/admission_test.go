@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
-	"rolekey/tools/internal/cli/nodes"
+	"rolekey/tools/cli/nodes"
 )
 
 func TestAddPrintsOnlyTheString(t *testing.T) {

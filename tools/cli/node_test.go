@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/nodes"
+	"rolekey/tools/cli/nodes"
 )
 
 func TestModify(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobs"
 	"rolekey/tools/cli/keys"
-	"rolekey/tools/internal/cli/nodes"
+	"rolekey/tools/cli/nodes"
 	"rolekey/tools/internal/cli/people"
 	"rolekey/tools/internal/cli/recovery"
 	"rolekey/tools/internal/cli/services"

@@ -71,7 +71,7 @@ var mentions = []string{
 	"tools/cli/misuse.go",
 	"tools/cli/core/onmaster.go CheckOnMaster",
 	"tools/cli/jobs/overview.go nameCommand",
-	"tools/internal/cli/nodes/add.go printAdmission",
+	"tools/cli/nodes/add.go printAdmission",
 
 	// These repeat the user's own command, and say where it is accepted.
 	"masterd/ops/admissions.go checkRemoteAdmission",
