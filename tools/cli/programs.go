@@ -10,7 +10,7 @@ import (
 	"rolekey/tools/cli/jobs"
 	"rolekey/tools/cli/keys"
 	"rolekey/tools/cli/nodes"
-	"rolekey/tools/internal/cli/people"
+	"rolekey/tools/cli/people"
 	"rolekey/tools/internal/cli/recovery"
 	"rolekey/tools/internal/cli/services"
 	"rolekey/tools/internal/cli/shell"

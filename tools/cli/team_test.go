@@ -21,8 +21,8 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/cli/clitest"
+	"rolekey/tools/cli/people"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/people"
 )
 
 func TestAdminApply(t *testing.T) {

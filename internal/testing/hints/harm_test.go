@@ -95,7 +95,7 @@ var mentions = []string{
 	"rpc/tier.go",                                        // in readdUnlessCopy
 
 	// These do no harm.
-	"tools/internal/cli/people/found.go describeRevoked",  // the person is removed already
+	"tools/cli/people/found.go describeRevoked",           // the person is removed already
 	"tools/internal/ganeti/adopt/checknodes.go checkNode", // Ganeti's command of the same name
 }
 
