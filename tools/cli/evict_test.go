@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/recovery"
+	"rolekey/tools/cli/recovery"
 )
 
 // evictingVoters returns node2 of a cluster with this number of voters. The voters with the

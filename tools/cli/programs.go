@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/cli/keys"
 	"rolekey/tools/cli/nodes"
 	"rolekey/tools/cli/people"
-	"rolekey/tools/internal/cli/recovery"
+	"rolekey/tools/cli/recovery"
 	"rolekey/tools/internal/cli/services"
 	"rolekey/tools/internal/cli/shell"
 )
