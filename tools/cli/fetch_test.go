@@ -26,7 +26,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/pki/services"
-	servicecmd "rolekey/tools/internal/cli/services"
+	servicecmd "rolekey/tools/cli/services"
 )
 
 const kubectlGrant = "[authority.kube]\n[grant.kubectl]\nto = [\"admin:alice\"]\ncertificate = \"kube\"\norganizations = [\"operators\"]\n"

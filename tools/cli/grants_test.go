@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-	"rolekey/tools/internal/cli/services"
+	"rolekey/tools/cli/services"
 )
 
 const twoGrants = `# tokens

@@ -12,7 +12,7 @@ import (
 	"rolekey/tools/cli/nodes"
 	"rolekey/tools/cli/people"
 	"rolekey/tools/cli/recovery"
-	"rolekey/tools/internal/cli/services"
+	"rolekey/tools/cli/services"
 	"rolekey/tools/internal/cli/shell"
 )
 

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/cli/services"
+	"rolekey/tools/cli/services"
 	"rolekey/tools/internal/output"
 )
 

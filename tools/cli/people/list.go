@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/cli/services"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/services"
 	"rolekey/tools/internal/output"
 )
 
