@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/cli/people"
 	"rolekey/tools/cli/recovery"
 	"rolekey/tools/cli/services"
-	"rolekey/tools/internal/cli/shell"
+	"rolekey/tools/cli/shell"
 )
 
 // Cluster builds the command tree of gnt-cluster.

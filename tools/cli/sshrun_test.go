@@ -20,7 +20,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/clitest"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/cli/shell"
+	"rolekey/tools/cli/shell"
 )
 
 func TestCommand(t *testing.T) {
