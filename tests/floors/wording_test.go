@@ -39,7 +39,7 @@ var readsOtherText = map[string]string{
 	"tools/cli/core/decrypt.go":             "errors of age",
 	"tools/internal/ganeti/host/remote.go":  "ssh",
 	"tools/internal/ganeti/host/run.go":     "ssh",
-	"tools/internal/onmaster/failure.go":    "ssh",
+	"tools/client/failure.go":               "ssh",
 	"tools/internal/output/prose.go":        "Go's network errors, for display only",
 	"tools/internal/output/wrap.go":         "the syntax of commands, for display only",
 }

@@ -14,9 +14,9 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/optionrules"
-	"rolekey/tools/internal/sessionkey"
 )
 
 // app holds the state of one run of a command. It wraps core.App to keep that internal type out of this
@@ -30,7 +30,7 @@ type Program func(*app) *cobra.Command
 func Start(program Program, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, sessionkey.FindSessionKey()), program, args, os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), program, args, os.Stdout, os.Stderr)
 }
 
 // Renamed wraps a program so that the program's output passes through the given function. That function

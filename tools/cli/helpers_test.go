@@ -23,13 +23,13 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 func TestMain(m *testing.M) {
 	time.Local = time.FixedZone("", 3600)
 	os.Unsetenv("ROLEKEY_ROOT")
-	apiclient.SilenceLimit, apiclient.UnavailableLimit, apiclient.JobLimit = 100*time.Millisecond, 2*time.Second, 3*time.Second
+	client.SilenceLimit, client.UnavailableLimit, client.JobLimit = 100*time.Millisecond, 2*time.Second, 3*time.Second
 	slack.Set(10 * time.Second)
 	os.Exit(m.Run())
 }

@@ -18,7 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // TestMasterURLNeedsTheCA: a server that master_url names gets no request unless the person's CA
@@ -26,8 +26,8 @@ import (
 func TestMasterURLNeedsTheCA(t *testing.T) {
 	w := &workstation{machine: newMachine(t)}
 	own, alice := w.makeCertificate(time.Now()), w.makeCertificate(time.Now())
-	defer func(old time.Duration) { apiclient.ElectionLimit = old }(apiclient.ElectionLimit)
-	apiclient.ElectionLimit = 0
+	defer func(old time.Duration) { client.ElectionLimit = old }(client.ElectionLimit)
+	client.ElectionLimit = 0
 	var asked atomic.Int32
 	stranger := w.serveTLS(w.makeCertificate(time.Now()), func(http.ResponseWriter, *http.Request) { asked.Add(1) })
 	candidate := w.serveTLS(own, func(out http.ResponseWriter, r *http.Request) {

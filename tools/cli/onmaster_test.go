@@ -34,7 +34,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 func TestViaFindsTheMaster(t *testing.T) {
@@ -210,8 +210,8 @@ func TestOnMasterWaitsForAnElection(t *testing.T) {
 func TestOnMasterGivesUpWithoutAMaster(t *testing.T) {
 	s := newSite(t)
 	s.master.Store(0)
-	defer func(old time.Duration) { apiclient.ElectionLimit = old }(apiclient.ElectionLimit)
-	apiclient.ElectionLimit = 0
+	defer func(old time.Duration) { client.ElectionLimit = old }(client.ElectionLimit)
+	client.ElectionLimit = 0
 	s.fail(ExitNoQuorum, "No master in office was reached", Node, jobArgs...)
 	s.nodes[1].fail(ExitNoQuorum, "No master in office was reached", Node, "list", "--on-master")
 }

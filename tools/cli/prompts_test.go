@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/termtest"
 )
 
@@ -27,7 +27,7 @@ const asGntNode = "as-gnt-node"
 
 func init() {
 	if len(os.Args) > 1 && os.Args[1] == asGntNode {
-		apiclient.UnavailableLimit = 200 * time.Millisecond
+		client.UnavailableLimit = 200 * time.Millisecond
 		os.Exit(Start(Node, os.Args[2:]))
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/onmaster"
-	"rolekey/tools/internal/sessionkey"
+	"rolekey/tools/client"
 )
 
 // RelayCommand is the name of the subcommand of rolekey that calls [Relay].
-const RelayCommand = onmaster.RelayCommand
+const RelayCommand = client.RelayCommand
 
 // Relay runs the remote side of the option --on-master, and returns the exit code. The client starts
 // this remote side on a node over SSH in order to reach the master.
@@ -27,7 +26,7 @@ func Relay(args []string) int {
 }
 
 func runRelay(args []string) error {
-	r := onmaster.Relay{Layout: paths.Layout{Root: os.Getenv("ROLEKEY_ROOT")}, SessionKey: sessionkey.FindSessionKey(), Heartbeats: os.Stderr}
+	r := client.Relay{Layout: paths.Layout{Root: os.Getenv("ROLEKEY_ROOT")}, SessionKey: client.FindSessionKey(), Heartbeats: os.Stderr}
 	flags := flag.NewFlagSet(RelayCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.TextVar(&r.Cluster, "cluster", r.Cluster, "")

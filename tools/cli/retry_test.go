@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // losing returns a master whose daemon dies after it has executed the first change, and
@@ -61,8 +61,8 @@ func TestLostAnswerOfNoJob(t *testing.T) {
 // TestDaemonThatStarts: commands wait while daemons start or a master is elected. They
 // report permanent errors at once.
 func TestDaemonThatStarts(t *testing.T) {
-	apiclient.UnavailableLimit, apiclient.SilenceLimit = time.Hour, time.Hour
-	defer func() { apiclient.UnavailableLimit, apiclient.SilenceLimit = 2*time.Second, 100*time.Millisecond }()
+	client.UnavailableLimit, client.SilenceLimit = time.Hour, time.Hour
+	defer func() { client.UnavailableLimit, client.SilenceLimit = 2*time.Second, 100*time.Millisecond }()
 	m := newMachine(t)
 	m.b = rapitest.New(t, 2)
 	m.ends(succeeds(`[]`))

@@ -22,7 +22,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/clitest"
 	"rolekey/tools/cli/people"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 func TestAdminApply(t *testing.T) {
@@ -286,8 +286,8 @@ func TestRevokeOnly(t *testing.T) {
 }
 
 func TestRemovalWithoutMasterNamesDeny(t *testing.T) {
-	defer func(was time.Duration) { apiclient.ElectionLimit = was }(apiclient.ElectionLimit)
-	apiclient.ElectionLimit = time.Millisecond
+	defer func(was time.Duration) { client.ElectionLimit = was }(client.ElectionLimit)
+	client.ElectionLimit = time.Millisecond
 	refuse := func(code cluster.Code) *machine {
 		m := startTeam(t)
 		m.b.Fail(nil, cluster.Errorf(code, "no master"))

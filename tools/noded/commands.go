@@ -23,7 +23,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/pki"
 	"rolekey/rpc"
-	"rolekey/tools/internal/daemonsocket"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
@@ -38,7 +38,7 @@ func daemon(root string) (*rpc.LocalClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.DialDaemon(ctx, at.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return client.DialDaemon(ctx, at.NodedSock()) }
 	return rpc.NewLocalClient(dial, 0, uint32(os.Geteuid())), nil
 }
 
@@ -51,7 +51,7 @@ func call(ctx context.Context, root, verb, path string, req, resp any) error {
 	defer c.Close()
 
 	err = c.Do(ctx, verb, path, req, resp)
-	if frozen, ok := errors.AsType[*daemonsocket.FrozenError](err); ok {
+	if frozen, ok := errors.AsType[*client.FrozenError](err); ok {
 		return frozen.Explain()
 	}
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, net.ErrClosed) || isRefused(err) {

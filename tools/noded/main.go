@@ -36,10 +36,10 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded"
 	"rolekey/rpc"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
-	"rolekey/tools/internal/sessionkey"
 )
 
 // Exit codes.
@@ -77,7 +77,7 @@ func run(ctx context.Context, args []string, std streams) int {
 		if c.HasParent() {
 			// Attribute a subcommand's requests to the user's SSH key. The daemon itself (the root
 			// command) does not act on behalf of whoever started it.
-			c.SetContext(rpc.WithSessionKey(c.Context(), sessionkey.FindSessionKey()))
+			c.SetContext(rpc.WithSessionKey(c.Context(), client.FindSessionKey()))
 		}
 		return optionrules.CheckOptions(c, args)
 	}

@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
 )
@@ -30,7 +30,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 
 			switch {
 			case !i.Rolekey.Ready:
-				return apiclient.NotMasterError(string(i.Master))
+				return client.NotMasterError(string(i.Master))
 			case i.Rolekey.Ganeti != "":
 				return &core.PrereqError{
 					Class: "wrong_state",

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // NewGetMasterCommand returns the command "gnt-cluster getmaster".
@@ -41,7 +41,7 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			case name == "" && s.State == "member":
 				return errNoMaster
 			case name == "":
-				return apiclient.NoClusterError()
+				return client.NoClusterError()
 			}
 
 			switch err = printMaster(a, name); {
@@ -98,7 +98,7 @@ func readMasterFromDisk(a *core.App, cause error) (string, error) {
 	case err == nil:
 		return strings.TrimSpace(string(text)), nil
 	case a.Client.HasNoMap():
-		return "", apiclient.NoClusterError()
+		return "", client.NoClusterError()
 	}
 	return "", cause
 }

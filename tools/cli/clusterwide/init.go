@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/checkreport"
 )
 
@@ -118,7 +118,7 @@ func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to core.
 	stop()
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return apiclient.ErrNotRoot
+		return client.ErrNotRoot
 	case core.IsUnanswered(err):
 		return core.ErrNodedSilent
 	case err != nil:

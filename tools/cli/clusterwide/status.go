@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -155,7 +155,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 		return wire.Status{}, err
 	}
 
-	if stall, ok := errors.AsType[*apiclient.StallError](err); ok {
+	if stall, ok := errors.AsType[*client.StallError](err); ok {
 		kind.headline = "Changes have stopped, so no access can be revoked."
 		if stall.HasMaster {
 			kind.code = "changes-stopped"

@@ -11,8 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/onmaster"
+	"rolekey/tools/client"
 )
 
 // App holds the state of one run of a command.
@@ -36,10 +35,10 @@ type App struct {
 
 	// Exec replaces the process with another program. If it is nil, syscall.Exec is used.
 	Exec     func(path string, argv []string) error
-	Client   *apiclient.Client
-	link     *onmaster.Link // SSH connection to the master; nil if Client does not use SSH
-	advice   []string       // printed after an error
-	Deniable []string       // people whose SSH access the command revokes, for printAdvice's hint
+	Client   *client.Client
+	link     *client.Link // SSH connection to the master; nil if Client does not use SSH
+	advice   []string     // printed after an error
+	Deniable []string     // people whose SSH access the command revokes, for printAdvice's hint
 
 	// EndsOwnConnection is set once the command has warned the user that the requested change will
 	// close the SSH connection that the command itself is using.

@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/internal/paths"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // remoteFlags are the flags for the remote API, which every command has.
 type remoteFlags struct {
-	apiclient.Server
+	client.Server
 	Profile  string
 	OnMaster bool
 }
@@ -31,7 +31,7 @@ func (f *remoteFlags) addFlags(fs *pflag.FlagSet) {
 
 // SelectServer returns the server that the flags or $ROLEKEY_PROFILE select, or nil if the command is
 // to use the daemons on this machine.
-func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
+func (f *remoteFlags) SelectServer() (*client.Server, error) {
 	name := f.Profile
 	if f.URL == "" && f.Via == "" && name == "" {
 		name = os.Getenv("ROLEKEY_PROFILE")
@@ -45,12 +45,12 @@ func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
 	case f.Via != "":
 		return &f.Server, nil
 	case name != "" && f.Cert+f.Key != "":
-		if _, err := apiclient.ReadProfile(name); err != nil {
+		if _, err := client.ReadProfile(name); err != nil {
 			return nil, err
 		}
 		return nil, UsageErrorf("--cert and --key work only with --rapi URL; leave them out to use the profile %.64q", name)
 	case name != "":
-		return apiclient.ReadProfile(name)
+		return client.ReadProfile(name)
 	case f.URL == "" && f.Cert+f.Key != "":
 		return nil, UsageErrorf("--cert and --key work only with --rapi URL")
 	case f.URL == "":
@@ -87,17 +87,17 @@ func (a *App) CreateClient() error {
 
 // selectClient returns a client for server, or for this machine if server is nil. If a profile sets
 // both url and via, the client uses SSH (via) with --on-master, and HTTPS (url) otherwise.
-func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclient.Client, error) {
+func (a *App) selectClient(at paths.Layout, server *client.Server) (*client.Client, error) {
 	switch {
 	case server == nil && a.Remote.OnMaster:
 		return a.linkFromNode(at), nil
 	case server == nil:
-		return apiclient.New(at), nil
+		return client.New(at), nil
 	case server.Via != "" && (server.URL == "" || a.Remote.OnMaster):
 		return a.linkVia(at, server.Via)
 	}
 
-	c, err := apiclient.NewRemote(at, server)
+	c, err := client.NewRemote(at, server)
 	if err == nil && a.Remote.OnMaster {
 		err = c.FollowMaster()
 	}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -72,7 +72,7 @@ func PrintError(w io.Writer, err error) {
 
 func describeFailure(err error) failure {
 	var misuse UsageError
-	var clientMisuse apiclient.UsageError
+	var clientMisuse client.UsageError
 	var unknownField *output.UnknownFieldError
 	var prereq *PrereqError
 	var veto HooksError
@@ -93,7 +93,7 @@ func describeFailure(err error) failure {
 		return failure{executionPreamble, output.EscapeBlock(err.Error()), ""}
 	case coded.Code == cluster.CodeHooksFailed:
 		return failure{plainPreamble, output.EscapeBlock(coded.Message), ""}
-	case apiclient.IsSilent(err):
+	case client.IsSilent(err):
 		return failure{"", coded.Message, coded.Hint}
 	case coded.Code == cluster.CodeQueueDrained:
 		return failure{plainPreamble, drainedText, coded.Hint}

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 func TestRemediesFitTheReader(t *testing.T) {
@@ -26,9 +26,9 @@ func TestRemediesFitTheReader(t *testing.T) {
 	rapitest.ServeUnix(t, at.NodedSock(), mux)
 	list := finding.List{{Remedies: []finding.Remedy{finding.RunOnNode("n1.test", "noded check"), finding.RunInCluster("gnt-cluster verify")}}}
 	for want, a := range map[string]*App{
-		"  On this node:\n    noded check\n  Run:\n    gnt-cluster verify\n": {Client: apiclient.New(at)},
+		"  On this node:\n    noded check\n  Run:\n    gnt-cluster verify\n": {Client: client.New(at)},
 		"  On n1.test:\n    noded check\n  Run:\n    gnt-cluster verify --profile lab --on-master\n": {
-			Client: apiclient.NewTunneled(at, refusingTunnel, nil), Remote: remoteFlags{Profile: "lab", OnMaster: true},
+			Client: client.NewTunneled(at, refusingTunnel, nil), Remote: remoteFlags{Profile: "lab", OnMaster: true},
 		},
 	} {
 		var out strings.Builder

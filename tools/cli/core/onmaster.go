@@ -16,8 +16,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/onmaster"
+	"rolekey/tools/client"
 )
 
 // CheckOnMaster returns an error if cmd would be forwarded to the master (--on-master or --via),
@@ -38,7 +37,7 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	case aboutMachine && a.link != nil:
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
-		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel, nil)
+		a.Client = client.NewTunneled(a.Client.Layout, refusingTunnel, nil)
 	case need == finding.NeedMasterShell && a.Client.FollowsMaster():
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}
@@ -59,28 +58,28 @@ func describeCall(cmd *cobra.Command) finding.CommandLine {
 
 // refusingTunnel is a tunnel whose Dial always fails. It is used when a command concerns the local
 // machine, but the profile points to a cluster elsewhere.
-var refusingTunnel apiclient.DialFunc = func(context.Context) (net.Conn, error) {
+var refusingTunnel client.DialFunc = func(context.Context) (net.Conn, error) {
 	return nil, UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
 }
 
 // linkFromNode returns a client that reaches the master over SSH, with the key of this node's root
 // account.
-func (a *App) linkFromNode(at paths.Layout) *apiclient.Client {
-	here := apiclient.New(at)
-	a.link = onmaster.NewFromNode(here, func(ctx context.Context, node cluster.Name) ([]string, error) {
+func (a *App) linkFromNode(at paths.Layout) *client.Client {
+	here := client.New(at)
+	a.link = client.NewFromNode(here, func(ctx context.Context, node cluster.Name) ([]string, error) {
 		way, err := a.FetchSSHRoute(ctx, string(node))
 		return slices.Concat([]string{"-F", "none", "-o", "BatchMode=yes"}, BuildRouteOptions(way), []string{"--", string(way.Name)}), err
 	})
-	return apiclient.NewTunneled(at, a.link, here)
+	return client.NewTunneled(at, a.link, here)
 }
 
 // linkVia returns a client that reaches the master over the user's own SSH login, starting from the
 // given hosts (the value of --via).
-func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err error) {
-	if a.link, err = onmaster.NewVia(via); err != nil {
+func (a *App) linkVia(at paths.Layout, via string) (_ *client.Client, err error) {
+	if a.link, err = client.NewVia(via); err != nil {
 		return nil, UsageErrorf("--via: %v", err)
 	}
-	return apiclient.NewTunneled(at, a.link, nil), nil
+	return client.NewTunneled(at, a.link, nil), nil
 }
 
 // ListSessionKeys returns the fingerprints of the SSH keys on which this command depends. If the
@@ -115,15 +114,15 @@ func (a *App) FindSessionKey(ctx context.Context) string {
 func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRoster bool, err error) {
 	hosts = &wire.SSHHosts{}
 	if err = a.Client.Get(ctx, "/2/ssh-hosts", hosts); err == nil {
-		onmaster.AddOwnAccount(ctx, a.Client, hosts)
+		client.AddOwnAccount(ctx, a.Client, hosts)
 		return hosts, false, nil
 	}
 
-	if failed, ok := errors.AsType[*apiclient.TunnelError](err); ok && a.link != nil {
+	if failed, ok := errors.AsType[*client.TunnelError](err); ok && a.link != nil {
 		if known, from := a.link.FetchHosts(ctx); known != nil {
 			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s",
 				from, strings.Join(strings.Fields(failed.Error()), " "))
-			a.PrintNote("%s", onmaster.AcceptanceHint)
+			a.PrintNote("%s", client.AcceptanceHint)
 			return known, true, nil
 		}
 	}
@@ -165,7 +164,7 @@ func (a *App) closeLink() {
 // reach the master. This drops the misleading outer message that the daemon does not answer. Other
 // errors are returned unchanged.
 func preferTunnelError(err error) error {
-	var failed *apiclient.TunnelError
+	var failed *client.TunnelError
 	if IsUnanswered(err) && errors.As(err, &failed) {
 		return failed
 	}

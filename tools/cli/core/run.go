@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -139,13 +139,13 @@ func explainDetach(a *App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)
 	}
-	if errors.As(err, new(*apiclient.StallError)) {
+	if errors.As(err, new(*client.StallError)) {
 		a.AddAdvice("Job %d may still run later; after the repair, see gnt-job info %d", id, id)
 		return err
 	}
 
 	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
-	if errors.As(err, new(*apiclient.TunnelError)) {
+	if errors.As(err, new(*client.TunnelError)) {
 		// A master has accepted the job, so omit the hint on how to revoke access without a master.
 		a.Deniable = nil
 		return cluster.Errorf(cluster.CodeUnavailable,

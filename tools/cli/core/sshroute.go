@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // FetchSSHRoute asks the local noded for the address, keys and other parameters with which ssh can log
@@ -22,18 +22,18 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	var w rpc.SSHWay
 	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: NormalizeName(node)}, &w)
 	var coded *cluster.Error
-	var misuse apiclient.UsageError
+	var misuse client.UsageError
 	switch {
 	case errors.As(err, &misuse):
 		return w, misuse // the command has a connection to a cluster elsewhere
 	case errors.Is(err, os.ErrPermission):
-		return w, apiclient.ErrNotRoot
+		return w, client.ErrNotRoot
 	case IsUnanswered(err):
 		return w, ErrNodedSilent
 	case errors.As(err, &coded) && coded.Code == cluster.CodeNotMaster:
 		return w, explainNoLogin(coded.Node)
 	case coded != nil && coded.Code == cluster.CodeNoMap:
-		return w, apiclient.NoClusterError()
+		return w, client.NoClusterError()
 	}
 	return w, err
 }
@@ -42,7 +42,7 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 // hint would suggest --on-master. This error has another hint, because that option needs such access,
 // too.
 func explainNoLogin(master string) error {
-	refusal, _ := errors.AsType[*cluster.Error](apiclient.NotMasterError(master))
+	refusal, _ := errors.AsType[*cluster.Error](client.NotMasterError(master))
 	return refusal.WithHint("the cluster's --ssh-reach does not let this node log in to others; the master may, and so may you from your workstation")
 }
 

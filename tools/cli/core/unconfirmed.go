@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // checkConfirmed returns an error if the command has shown data that may be outdated, because the node
@@ -69,7 +69,7 @@ func insertMember(object json.RawMessage, begin []byte) json.RawMessage {
 
 // GetUnconfirmed returns details if the command has read data that no majority of the voters has
 // confirmed, and nil otherwise.
-func (a *App) GetUnconfirmed() *apiclient.Unconfirmed {
+func (a *App) GetUnconfirmed() *client.Unconfirmed {
 	if a.Client == nil {
 		return nil
 	}

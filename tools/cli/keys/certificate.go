@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // ownCertificate is a server certificate for the remote API that the administrator supplies.
@@ -47,7 +47,7 @@ func readOwnCertificate(ctx context.Context, a *core.App, f *renewFlags) (*ownCe
 
 // readOwnBlocks returns the PEM blocks of the files of both --rapi-certificate and --rapi-key.
 func readOwnBlocks(f *renewFlags) (pemfile.Blocks, error) {
-	blocks, err := pemfile.Read(f.certFile, apiclient.MaxPEM)
+	blocks, err := pemfile.Read(f.certFile, client.MaxPEM)
 	if err != nil || f.keyFile == "" {
 		return blocks, err
 	}
@@ -55,7 +55,7 @@ func readOwnBlocks(f *renewFlags) (pemfile.Blocks, error) {
 		return nil, errors.New("it already contains a key, so leave out --rapi-key")
 	}
 
-	more, err := pemfile.Read(f.keyFile, apiclient.MaxPEM)
+	more, err := pemfile.Read(f.keyFile, client.MaxPEM)
 	return append(blocks, more...), err
 }
 

@@ -16,7 +16,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -144,13 +144,13 @@ func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 func callMasterd(ctx context.Context, a *core.App, verb, path string, req, reply any) error {
 	masterd := a.Client.NewMasterdClient()
 	defer masterd.Close()
-	return apiclient.Retry(ctx, func(bool) error {
+	return client.Retry(ctx, func(bool) error {
 		err := masterd.Do(ctx, verb, path, req, reply)
 		if err == nil {
 			return nil
 		}
-		if err = a.Client.ExplainLocalError(ctx, err); !apiclient.IsRetryable(err) && cluster.CodeOf(err) == cluster.CodeUnavailable {
-			return apiclient.MarkRetryable(err, apiclient.UnavailableLimit)
+		if err = a.Client.ExplainLocalError(ctx, err); !client.IsRetryable(err) && cluster.CodeOf(err) == cluster.CodeUnavailable {
+			return client.MarkRetryable(err, client.UnavailableLimit)
 		}
 		return err
 	})

@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/seal"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/onmaster"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -153,18 +153,18 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (stdou
 	accounts := []string{user}
 	if !hasUser {
 		node = target
-		accounts = onmaster.ListAccounts(ctx, target, "")
+		accounts = client.ListAccounts(ctx, target, "")
 	}
 
 	var failures []error
 	for _, account := range accounts {
 		var out, problem core.LimitedBuffer
-		cmd := exec.CommandContext(ctx, "ssh", "-T", "--", account+"@"+node, onmaster.FormatAsRoot(account, command))
+		cmd := exec.CommandContext(ctx, "ssh", "-T", "--", account+"@"+node, client.FormatAsRoot(account, command))
 		cmd.Stdin = bytes.NewReader(stdin)
 		cmd.Stderr = &problem
 		cmd.WaitDelay = core.ProcessWait
 
-		prompts, err := onmaster.AllowPrompts(cmd)
+		prompts, err := client.AllowPrompts(cmd)
 		if err != nil {
 			return "", "", err
 		}
@@ -177,7 +177,7 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (stdou
 
 		said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n"))
 		failures = append(failures, errors.New(cmp.Or(said, "ssh: "+err.Error())))
-		if !onmaster.DependsOnAccount(account, cmd.ProcessState.ExitCode(), said) {
+		if !client.DependsOnAccount(account, cmd.ProcessState.ExitCode(), said) {
 			break
 		}
 	}

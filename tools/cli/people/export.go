@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 const teamPath = "/2/team"
@@ -60,7 +60,7 @@ func exportTeam(ctx context.Context, a *core.App) error {
 }
 
 func exportAuthorizedKeys(ctx context.Context, a *core.App, path string) error {
-	if err := apiclient.CheckPath(path); err != nil {
+	if err := client.CheckPath(path); err != nil {
 		return err
 	}
 

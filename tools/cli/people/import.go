@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -166,10 +166,10 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	progress := output.NewScreen(a.Notes)
 	for i, u := range users {
 		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
-		err := apiclient.Retry(ctx, func(bool) error {
+		err := client.Retry(ctx, func(bool) error {
 			err := storeUser(ctx, a, u.name, u.body)
 			if code := cluster.CodeOf(err); code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeBusy {
-				return apiclient.MarkRetryable(err, apiclient.JobLimit)
+				return client.MarkRetryable(err, client.JobLimit)
 			}
 			return err
 		})

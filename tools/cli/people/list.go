@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/services"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -192,7 +192,7 @@ func newAdminShowCommand(a *core.App) *cobra.Command {
 }
 
 func fetchPerson(ctx context.Context, a *core.App, name string) (wire.Person, error) {
-	if err := apiclient.CheckPath(buildAdminPath(name)); err != nil {
+	if err := client.CheckPath(buildAdminPath(name)); err != nil {
 		return wire.Person{}, err
 	}
 	var list []wire.Person

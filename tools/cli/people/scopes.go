@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -25,7 +25,7 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 	}
 
 	path := "/2/nodes/" + url.PathEscape(node) + "/root-access"
-	if err := apiclient.CheckPath(path); err != nil {
+	if err := client.CheckPath(path); err != nil {
 		return err
 	}
 

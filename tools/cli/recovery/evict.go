@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -110,7 +110,7 @@ func callEvict(ctx context.Context, a *core.App, verb string, req any) (rpc.Evic
 	var r rpc.EvictReply
 	err := noded.Do(ctx, verb, rpc.LocalEvict, req, &r)
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
-		err = apiclient.NoClusterError()
+		err = client.NoClusterError()
 	}
 	return r, err
 }

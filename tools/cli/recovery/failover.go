@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -111,8 +111,8 @@ func mayTakeOver(ctx context.Context, a *core.App) error {
 	case err != nil || s.NeedsUpgrade:
 		return a.Client.ExplainSilence(ctx, err)
 	case s.State == "none" || s.State == "removed":
-		return apiclient.NoClusterError()
-	case !apiclient.IsCandidate(s.Role):
+		return client.NoClusterError()
+	case !client.IsCandidate(s.Role):
 		return &core.PrereqError{
 			Class: "wrong_state",
 			Text:  "This node is not among the nodes marked as master candidates. Only these can become master",

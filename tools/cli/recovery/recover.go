@@ -20,7 +20,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // recoverFlags are the flags of gnt-cluster recover.
@@ -163,7 +163,7 @@ func askNoded(ctx context.Context, a *core.App, path string, req, reply any) err
 	stop()
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return apiclient.ErrNotRoot
+		return client.ErrNotRoot
 	case core.IsUnanswered(err):
 		return core.ErrNodedSilent
 	}

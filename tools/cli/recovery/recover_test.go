@@ -19,7 +19,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 func recoveryKeys(t *testing.T, n int) ([]ed25519.PrivateKey, candmap.Recovery) {
@@ -92,7 +92,7 @@ func TestRecoverWaitsForFollowers(t *testing.T) {
 	defer master.Close()
 
 	var out strings.Builder
-	a, old := &core.App{Out: &out, Err: &out, Notes: &out, Client: apiclient.New(at)}, cluster.Version{Epoch: 1, Version: 5}
+	a, old := &core.App{Out: &out, Err: &out, Notes: &out, Client: client.New(at)}, cluster.Version{Epoch: 1, Version: 5}
 	plan := rpc.RecoverReply{Nodes: []rpc.RecoverNode{{Name: "node2", Version: old}, {Name: "node3", Version: old}, {Name: "node4"}}}
 	var done rpc.RecoverReply
 	done.Node, done.Version = "node1", cluster.Version{Epoch: 2, Version: 1}

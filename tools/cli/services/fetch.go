@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/output"
 )
 
@@ -79,7 +79,7 @@ func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	}
 	defer f.folder.releaseLock()
 
-	c, err := f.fetchCredential(ctx, apiclient.UnavailableLimit)
+	c, err := f.fetchCredential(ctx, client.UnavailableLimit)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func printExecCredential(ctx context.Context, a *core.App, grant, dir string) er
 func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCredential, error) {
 	stored := f.folder.readCredential()
 	if stored == nil || !a.Now().Before(stored.cert.NotAfter) {
-		return f.fetchCredential(ctx, apiclient.UnavailableLimit)
+		return f.fetchCredential(ctx, client.UnavailableLimit)
 	}
 
 	status, err := f.checkCredential(ctx, stored)
@@ -137,7 +137,7 @@ func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCre
 	case err == nil && status == wire.CertificateCurrent:
 		return stored, nil
 	case err == nil && status != wire.CertificateDue:
-		return f.fetchCredential(ctx, apiclient.UnavailableLimit)
+		return f.fetchCredential(ctx, client.UnavailableLimit)
 	case err == nil:
 		var fresh *personCredential
 		if fresh, err = f.fetchCredential(ctx, 0); err == nil {

@@ -15,7 +15,7 @@ import (
 	"rolekey/pki/services"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // Timeouts for one master candidate to check or to issue a certificate. The timeout for checks is short
@@ -29,7 +29,7 @@ const (
 // URLs of all master candidates. The fetcher tries these URLs one after another, so that certificates
 // for kubectl can still be renewed after a master failover.
 type fetcher struct {
-	client *apiclient.Client
+	client *client.Client
 	folder *fetchFolder
 	path   string
 	now    func() time.Time
@@ -56,8 +56,8 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 	}
 
 	var got wire.PersonCertificate
-	r := apiclient.Request{Method: http.MethodPost, Path: f.path, In: wire.PersonCertificateRequest{CSR: csr}, Out: &got, ID: rpc.NewRequestID()}
-	if err := apiclient.Retry(ctx, func(bool) error { return f.askMaster(ctx, &r, limit) }); err != nil {
+	r := client.Request{Method: http.MethodPost, Path: f.path, In: wire.PersonCertificateRequest{CSR: csr}, Out: &got, ID: rpc.NewRequestID()}
+	if err := client.Retry(ctx, func(bool) error { return f.askMaster(ctx, &r, limit) }); err != nil {
 		return nil, err
 	}
 
@@ -83,13 +83,13 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 // available, the error is marked as retryable, and limit sets how long the retries may go on. If
 // only the master's reply was lost, a retry issues a second certificate, and the first is never
 // used.
-func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit time.Duration) error {
+func (f *fetcher) askMaster(ctx context.Context, r *client.Request, limit time.Duration) error {
 	err := f.learnCandidates(ctx)
 	if err == nil {
 		err = f.askCandidates(ctx, r, issueTimeout)
 	}
 	if mayAnswerElsewhere(err) {
-		return apiclient.MarkRetryable(err, limit)
+		return client.MarkRetryable(err, limit)
 	}
 	return err
 }
@@ -97,7 +97,7 @@ func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit tim
 // learnCandidates refreshes the stored list of master candidates' URLs. It fails if no candidate
 // answers.
 func (f *fetcher) learnCandidates(ctx context.Context) error {
-	if err := f.askCandidates(ctx, &apiclient.Request{Method: http.MethodGet, Path: f.path, ID: rpc.NewRequestID()}, issueTimeout); err != nil {
+	if err := f.askCandidates(ctx, &client.Request{Method: http.MethodGet, Path: f.path, ID: rpc.NewRequestID()}, issueTimeout); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
@@ -114,7 +114,7 @@ func (f *fetcher) learnCandidates(ctx context.Context) error {
 // CA's current root certificates, which come with the reply.
 func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wire.Freshness, error) {
 	var got wire.PersonCertificateCheck
-	r := apiclient.Request{Method: http.MethodGet, Path: f.path + "?serial=" + c.formatSerial(), Out: &got, ID: rpc.NewRequestID()}
+	r := client.Request{Method: http.MethodGet, Path: f.path + "?serial=" + c.formatSerial(), Out: &got, ID: rpc.NewRequestID()}
 	if err := f.askCandidates(ctx, &r, checkTimeout); err != nil {
 		return "", err
 	}
@@ -124,7 +124,7 @@ func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wir
 // askCandidates sends the request r to one master candidate after another, until a candidate answers or
 // rejects the request. That candidate is tried first the next time. The parameter limit is the
 // timeout for each candidate. If all candidates are unavailable, the first error is returned.
-func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit time.Duration) (first error) {
+func (f *fetcher) askCandidates(ctx context.Context, r *client.Request, limit time.Duration) (first error) {
 	record := &f.folder.record
 	for _, url := range removeRepeats(slices.Concat(record.Candidates, []string{record.URL}, f.client.ListURLs())) {
 		err := f.askCandidate(ctx, url, r, limit)
@@ -139,7 +139,7 @@ func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit
 	return first
 }
 
-func (f *fetcher) askCandidate(ctx context.Context, url string, r *apiclient.Request, limit time.Duration) error {
+func (f *fetcher) askCandidate(ctx context.Context, url string, r *client.Request, limit time.Duration) error {
 	limited, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
 	f.client.SetURL(url)
@@ -163,7 +163,7 @@ func removeRepeats(list []string) (out []string) {
 // another candidate might answer the request.
 func mayAnswerElsewhere(err error) bool {
 	codes := []cluster.Code{cluster.CodeUnavailable, cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeMapStale, cluster.CodeNoMap}
-	return apiclient.IsRetryable(err) || slices.Contains(codes, cluster.CodeOf(err))
+	return client.IsRetryable(err) || slices.Contains(codes, cluster.CodeOf(err))
 }
 
 // isTransient reports whether err means that the cluster is unavailable or busy, rather than that it

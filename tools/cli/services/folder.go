@@ -17,7 +17,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/pki/services"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // The files that gnt-cluster grants fetch writes.
@@ -157,7 +157,7 @@ func (f *fetchFolder) checkUnused() error {
 // readCredential returns the stored certificate and key, or nil if they are missing, damaged or were
 // fetched from another URL.
 func (f *fetchFolder) readCredential() *personCredential {
-	both, err := atomicfile.ReadPlain(f.locateFile(fetchBothFile), apiclient.MaxPEM)
+	both, err := atomicfile.ReadPlain(f.locateFile(fetchBothFile), client.MaxPEM)
 	if err != nil || !f.isKnown {
 		return nil
 	}
@@ -180,7 +180,7 @@ func (f *fetchFolder) writeFiles(c *personCredential, roots [][]byte) error {
 		{fetchKeyFile, c.keyPEM},
 		{fetchCertFile, c.certPEM},
 	} {
-		if old, err := atomicfile.ReadPlain(f.locateFile(file.name), apiclient.MaxPEM); err == nil && bytes.Equal(old, file.content) {
+		if old, err := atomicfile.ReadPlain(f.locateFile(file.name), client.MaxPEM); err == nil && bytes.Equal(old, file.content) {
 			continue
 		}
 		if err := atomicfile.Write(f.locateFile(file.name), file.content, atomicfile.Durable(0o600)); err != nil {

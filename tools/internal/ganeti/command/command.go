@@ -23,10 +23,10 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/cli"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
-	"rolekey/tools/internal/sessionkey"
 )
 
 // app holds the standard streams and common options for one invocation of "rolekey ganeti".
@@ -46,7 +46,7 @@ var subcommands []func(*app) *cobra.Command
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, sessionkey.FindSessionKey()), args, keyboard.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), args, keyboard.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
 }
 
 // Run runs "rolekey ganeti ARGS" and returns its exit code.

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/release"
@@ -88,7 +88,7 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 		Dial: func(cfg ganeti.Config) release.Cluster {
 			conn := rolesync.Dial(cfg, login, rolesync.AsRoot)
 			closeConn = conn.Close
-			return release.Client{Master: conn, Here: apiclient.New(a.layout)}
+			return release.Client{Master: conn, Here: client.New(a.layout)}
 		},
 	}, opts)
 	return cmp.Or(err, a.reportUnreleased(open, formatReleaseCommand(opts, login.Identity)))

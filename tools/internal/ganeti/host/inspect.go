@@ -16,8 +16,8 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/report/textform"
 	"rolekey/rpc"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/checkreport"
-	"rolekey/tools/internal/daemonsocket"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -178,7 +178,7 @@ func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
 func (l *Local) callNoded(ctx context.Context, verb, path string, req, resp any) error {
 	ctx, cancel := context.WithTimeout(ctx, shortCall/2)
 	defer cancel()
-	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.DialDaemon(ctx, l.layout.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return client.DialDaemon(ctx, l.layout.NodedSock()) }
 	client := rpc.NewLocalClient(dial, 0, uint32(os.Geteuid()))
 	defer client.Close()
 	return client.Do(ctx, verb, path, req, resp)

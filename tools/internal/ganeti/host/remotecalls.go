@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -17,7 +17,7 @@ func (r *Remote) sendChange(ctx context.Context, q request) error {
 func (r *Remote) Inspect(ctx context.Context) (ganeti.Facts, error) {
 	a, err := r.call(ctx, request{Method: inspect})
 	// The facts of an old release lack the fields that report some problems.
-	if tooOld, _ := apiclient.IsTooOld(a.Facts.RolekeyVersion); err == nil && (tooOld || !a.Facts.KeepsRecord) {
+	if tooOld, _ := client.IsTooOld(a.Facts.RolekeyVersion); err == nil && (tooOld || !a.Facts.KeepsRecord) {
 		return ganeti.Facts{}, refuseVersion(r.node.Name, a.Facts.RolekeyVersion)
 	}
 	return a.Facts, err

@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
@@ -23,8 +23,8 @@ const (
 
 // Client implements Cluster with the remote API.
 type Client struct {
-	Master *rolesync.Conn    // connection to Rolekey's master, with root's rights
-	Here   *apiclient.Client // client for this node's masterd
+	Master *rolesync.Conn // connection to Rolekey's master, with root's rights
+	Here   *client.Client // client for this node's masterd
 }
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/vcluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
@@ -18,8 +18,8 @@ func runAdopted(t *testing.T, scenario func(*testing.T, *vcluster.Cluster, Clien
 	t.Parallel()
 	opts := vcluster.Options{Pool: 1, Recovery: must(vcluster.NewIdentity()).Recipient().String(), Lease: time.Minute}
 	vcluster.Run(t, 4, opts, func(t *testing.T, c *vcluster.Cluster) {
-		connect := func() *apiclient.Client {
-			return apiclient.NewTunneled(c.Node(1).Paths(), apiclient.DialFunc(c.Node(1).DialMasterd), nil)
+		connect := func() *client.Client {
+			return client.NewTunneled(c.Node(1).Paths(), client.DialFunc(c.Node(1).DialMasterd), nil)
 		}
 		client := Client{Master: &rolesync.Conn{Client: connect()}, Here: connect()}
 		defer client.Master.Close()

@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 // Observe implements Cluster. It returns an error if no majority of the voters confirms the state that
@@ -34,7 +34,7 @@ func (c *Conn) Observe(ctx context.Context) (View, error) {
 	}
 
 	if err == nil {
-		err = apiclient.Retry(ctx, func(bool) (err error) {
+		err = client.Retry(ctx, func(bool) (err error) {
 			v.ActiveJobs, err = listActiveJobs(ctx, c.Client)
 			return err
 		})
@@ -47,7 +47,7 @@ var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majorit
 // ObserveHere reads Rolekey's state from this node's masterd, without retries and without ssh. This
 // works on any candidate. If confirmed is false, the view may be out of date and its ActiveJobs is
 // empty.
-func ObserveHere(ctx context.Context, here *apiclient.Client) (v View, confirmed bool, err error) {
+func ObserveHere(ctx context.Context, here *client.Client) (v View, confirmed bool, err error) {
 	v, err = readView(func(path string, out any) error { return here.GetOnce(ctx, path, out) })
 	if err != nil || here.GetUnconfirmed() != nil {
 		return v, false, err
@@ -88,9 +88,9 @@ func readView(get func(path string, out any) error) (v View, err error) {
 }
 
 // listActiveJobs returns the IDs of the unfinished jobs that "rolekey ganeti sync" has submitted.
-func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err error) {
+func listActiveJobs(ctx context.Context, c *client.Client) (ids []int64, err error) {
 	var answer wire.QueryAnswer
-	err = c.CallOnce(ctx, &apiclient.Request{
+	err = c.CallOnce(ctx, &client.Request{
 		Method: http.MethodPut,
 		Path:   "/2/query/job",
 		Out:    &answer,
@@ -117,8 +117,8 @@ func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err 
 func (c *Conn) StoreRoles(ctx context.Context, roles wire.GanetiRoles) (stored wire.GanetiRolesStored, err error) {
 	// Retry explicitly, because c.Call does not repeat a request whose response was lost. Repeating
 	// this request is safe, since it carries the serial number of Ganeti's configuration.
-	request := apiclient.Request{Method: http.MethodPut, Path: "/2/ganeti/roles", In: roles, Out: &stored, ID: rpc.NewRequestID()}
-	err = apiclient.Retry(ctx, func(bool) error { return c.CallOnce(ctx, &request) })
+	request := client.Request{Method: http.MethodPut, Path: "/2/ganeti/roles", In: roles, Out: &stored, ID: rpc.NewRequestID()}
+	err = client.Retry(ctx, func(bool) error { return c.CallOnce(ctx, &request) })
 	return stored, err
 }
 

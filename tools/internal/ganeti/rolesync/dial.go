@@ -6,10 +6,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
-	"rolekey/tools/internal/onmaster"
 )
 
 // Caller selects the permissions with which a Conn sends its requests to the master.
@@ -23,20 +22,20 @@ const (
 
 // Conn is a client of Rolekey's master. It implements Cluster.
 type Conn struct {
-	*apiclient.Client
-	link *onmaster.Link
+	*client.Client
+	link *client.Link
 }
 
 // Dial returns a client that sends requests to whichever node is currently Rolekey's master. If that is
 // another node, the requests are tunneled through Ganeti's ssh. The connection is opened by the first
 // call. opts.Layout locates the daemons of this machine.
 func Dial(cfg ganeti.Config, opts host.SSHOptions, as Caller) *Conn {
-	here := apiclient.New(opts.Layout)
-	link := onmaster.NewFromNode(here, func(ctx context.Context, name cluster.Name) ([]string, error) {
+	here := client.New(opts.Layout)
+	link := client.NewFromNode(here, func(ctx context.Context, name cluster.Name) ([]string, error) {
 		node, err := locateNode(ctx, here, cfg, name)
 		return host.ListSSHArgs(cfg.Name, node, opts), err
 	})
-	c := &Conn{apiclient.NewTunneled(opts.Layout, link, here), link}
+	c := &Conn{client.NewTunneled(opts.Layout, link, here), link}
 	c.AsGanetiSync = as == AsSync
 	return c
 }
@@ -52,7 +51,7 @@ func (c *Conn) Close() {
 // locateNode looks up the named node, with its address and SSH port, in Ganeti's configuration. If the
 // node is not there, for example because Ganeti has removed it, locateNode asks the local masterd
 // instead.
-func locateNode(ctx context.Context, here *apiclient.Client, cfg ganeti.Config, name cluster.Name) (ganeti.Node, error) {
+func locateNode(ctx context.Context, here *client.Client, cfg ganeti.Config, name cluster.Name) (ganeti.Node, error) {
 	if node, ok := findNode(cfg, name); ok {
 		return node, nil
 	}

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 )
 
 const cancelLimit = 3 * time.Second
@@ -28,7 +28,7 @@ func callWithin(ctx context.Context, limit time.Duration, call func(context.Cont
 // isUnreached reports whether an error means that no master has answered, so that further calls are of no use.
 func isUnreached(err error) bool {
 	code := cluster.CodeOf(err)
-	return errors.As(err, new(*apiclient.TunnelError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
+	return errors.As(err, new(*client.TunnelError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
 		(err != nil && (code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeNotMaster))
 }
 
@@ -37,7 +37,7 @@ const LoginAdvice = "if this node is demoted or offline in Rolekey, it cannot lo
 
 // IsLoginFailure reports whether the login to Rolekey's master was refused.
 func IsLoginFailure(err error) bool {
-	return errors.As(err, new(*apiclient.TunnelError)) && cluster.CodeOf(err) == cluster.CodeForbidden
+	return errors.As(err, new(*client.TunnelError)) && cluster.CodeOf(err) == cluster.CodeForbidden
 }
 
 // Describe returns an error as one line, without its code and its hint.

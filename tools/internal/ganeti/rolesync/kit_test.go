@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/vcluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -58,10 +58,10 @@ func (w *world) findSelf() *vcluster.Node {
 	return w.Nodes[slices.IndexFunc(w.Nodes, func(n *vcluster.Node) bool { return n.Name == w.cfg.Master })]
 }
 
-// connect waits for a master as onmaster.Link does.
+// connect waits for a master as client.Link does.
 func (w *world) connect(as Caller) (*Conn, func()) {
 	life, end := context.WithCancel(w.t.Context())
-	c := &Conn{Client: apiclient.NewTunneled(w.findSelf().Paths(), apiclient.DialFunc(func(context.Context) (net.Conn, error) {
+	c := &Conn{Client: client.NewTunneled(w.findSelf().Paths(), client.DialFunc(func(context.Context) (net.Conn, error) {
 		var masters []*vcluster.Node
 		if err := task.Until(life, 100*time.Millisecond, func() (bool, error) { masters = w.Masters(); return len(masters) == 1, nil }); err != nil {
 			return nil, err
@@ -111,8 +111,8 @@ func (w *world) ReadConfig(context.Context) (ganeti.Config, error) {
 	return cfg, nil
 }
 
-func (w *world) connectHere() *apiclient.Client {
-	return apiclient.NewTunneled(w.findSelf().Paths(), apiclient.DialFunc(w.findSelf().DialMasterd), nil)
+func (w *world) connectHere() *client.Client {
+	return client.NewTunneled(w.findSelf().Paths(), client.DialFunc(w.findSelf().DialMasterd), nil)
 }
 
 func (w *world) ObserveHere(ctx context.Context) (View, bool, error) {

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 )
@@ -34,7 +34,7 @@ func (n Node) ReadConfig(ctx context.Context) (ganeti.Config, error) {
 
 // ObserveHere implements Machine.
 func (n Node) ObserveHere(ctx context.Context) (View, bool, error) {
-	here := apiclient.New(n.Options.Layout)
+	here := client.New(n.Options.Layout)
 	defer here.Disconnect()
 	return ObserveHere(ctx, here)
 }
@@ -52,7 +52,7 @@ func (n Node) PollNodes(ctx context.Context, cfg ganeti.Config) Poll {
 
 // TakeOver implements Machine.
 func (n Node) TakeOver(ctx context.Context) error {
-	_, err := apiclient.New(n.Options.Layout).FailOver(ctx, "")
+	_, err := client.New(n.Options.Layout).FailOver(ctx, "")
 	return err
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 )
@@ -35,7 +35,7 @@ func FetchConfig(ctx context.Context, local ganeti.Machine, self, master cluster
 			return own, nil
 		}
 
-		node, err := locateNode(ctx, apiclient.New(opts.Layout), own, name)
+		node, err := locateNode(ctx, client.New(opts.Layout), own, name)
 		if err != nil {
 			return own, err
 		}

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/vcluster"
-	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/client"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
@@ -62,7 +62,7 @@ func TestMasterRatesRolesAsTheComparisonDoes(t *testing.T) {
 // compareLevels adopts a Ganeti, and goes through ganetiRoles.
 func compareLevels(t *testing.T, c *vcluster.Cluster) {
 	ctx, uuid := t.Context(), newWorld().Config.UUID
-	master := &rolesync.Conn{Client: apiclient.NewTunneled(c.Node(1).Paths(), apiclient.DialFunc(c.Node(1).DialMasterd), nil)}
+	master := &rolesync.Conn{Client: client.NewTunneled(c.Node(1).Paths(), client.DialFunc(c.Node(1).DialMasterd), nil)}
 	defer master.Close()
 	mustSucceed(t, master.Call(ctx, http.MethodPut, "/2/ganeti", wire.GanetiAdoption{Mode: cluster.GanetiFull, UUID: uuid}, nil))
 

@@ -1,0 +1,20 @@
+// Package client connects commands to the cluster: to the remote API (RAPI), and to the local
+// sockets of noded and masterd. Its errors explain why a daemon does not answer. It prints nothing.
+//
+// [Client.Call] retries while a daemon starts or the cluster is briefly unavailable. A retry must not
+// make a change twice. So after an attempt that may have been executed, such as one whose answer was
+// lost, Call repeats only these requests:
+//
+//   - A GET, which changes nothing.
+//   - The submission of a job. All attempts have the same request ID, by which the master finds
+//     the job of an earlier attempt.
+//   - A PUT, which is idempotent. However, a client that switches to the new master after an
+//     election, or that has several URLs, does not repeat a PUT.
+//
+// Any other request fails, and the user has to check whether it took effect.
+//
+// The client sends no change, except a failover, to a cluster below cluster.MinFeatureLevel. A server
+// whose responses have wire.MinLevelHeader refuses such changes itself, and explains the obstacle. Any
+// other server is asked for the level first. Reads fail if the server's release is too old (see
+// [IsTooOld]), except that of /2/info and those made with [Client.CallOnce].
+package client
