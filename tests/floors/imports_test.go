@@ -41,7 +41,7 @@ func TestCheckImport(t *testing.T) {
 		{"masterd/rapi", "masterd/engine", false, "API is below engine"},
 		{"masterd/engine", "masterd/jobs", false, "engine is below operations"},
 		{"masterd/jobs", "masterd/leader", false, "operations is below leader"},
-		{"tools/internal/output", "tools/cli/core", false, "libraries is below commands"},
+		{"tools/console", "tools/cli/core", false, "libraries is below commands"},
 		{"tools/cli/nodes", "tools/cli", false, "commands is below programs"},
 		{"internal/safetext", "internal/report/finding", false, "basics is below findings"},
 

@@ -40,8 +40,8 @@ var readsOtherText = map[string]string{
 	"tools/internal/ganeti/host/remote.go":  "ssh",
 	"tools/internal/ganeti/host/run.go":     "ssh",
 	"tools/client/failure.go":               "ssh",
-	"tools/internal/output/prose.go":        "Go's network errors, for display only",
-	"tools/internal/output/wrap.go":         "the syntax of commands, for display only",
+	"tools/console/prose.go":                "Go's network errors, for display only",
+	"tools/console/wrap.go":                 "the syntax of commands, for display only",
 }
 
 var (

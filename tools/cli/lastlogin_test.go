@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // answerAtTerminal runs gnt-cluster with a terminal as standard input and standard error, at which the
@@ -38,7 +38,7 @@ func (m *machine) answerAtTerminal(answer string, args ...string) (code int, sho
 	check(err)
 	_, err = screen.WriteString(answer + "\n")
 	check(err)
-	code = m.runAs(func(a *app) { a.run.In = keyboard.NewKeyboard(tty, nil) }, io.Discard, tty, Cluster, args...)
+	code = m.runAs(func(a *app) { a.run.In = console.NewKeyboard(tty, nil) }, io.Discard, tty, Cluster, args...)
 	tty.Close()
 	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
 	return code, string(text)

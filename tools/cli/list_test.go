@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // listed returns the names that gnt-node list prints.
@@ -171,7 +171,7 @@ func TestFieldCompletion(t *testing.T) {
 	for typed, want := range map[string][]string{
 		"": names, "ro": {"role", "role2"}, "name,ro": {"name,role", "name,role2"}, "+na": {"+name"}, "+name,n": {"+name,name"}, "x": nil,
 	} {
-		if got := output.CompleteFields(names, typed); !slices.Equal(got, want) {
+		if got := console.CompleteFields(names, typed); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", typed, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ttyPath is the terminal on which ssh asks for a passphrase, a password, a PIN or a host key.
@@ -84,7 +84,7 @@ func AllowPrompts(ssh *exec.Cmd) (*Prompts, error) {
 	}
 
 	if tty, err := os.OpenFile(ttyPath, os.O_WRONLY, 0); err == nil {
-		p.reclaim = output.LendTerminal()
+		p.reclaim = console.LendTerminal()
 		p.out = tty
 		p.delay = instructionDelay
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/suggest"
 )
 
 // arguments returns a validator which checks that the number of positional arguments is within the
@@ -31,5 +31,5 @@ func misused(cmd *cobra.Command, fault string) error {
 }
 
 func refuseCommand(parent *cobra.Command, words []string) error {
-	return misused(parent, "there is no such command"+suggest.FormatQuestion(help.SuggestCommands(parent, words[0])))
+	return misused(parent, "there is no such command"+console.FormatQuestion(help.SuggestCommands(parent, words[0])))
 }

@@ -14,8 +14,8 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/checkreport"
-	"rolekey/tools/internal/output"
 )
 
 func checkCommand(root *string, std streams) *cobra.Command {
@@ -79,7 +79,7 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 		fmt.Fprintf(w, "skipped: %s: %s\n", safetext.Line(string(s.Check)), safetext.Line(s.Reason))
 	}
 	for _, line := range r.Inventory {
-		fmt.Fprintln(w, output.AdaptProse(w, "note: "+safetext.Line(line)))
+		fmt.Fprintln(w, console.AdaptProse(w, "note: "+safetext.Line(line)))
 	}
 }
 

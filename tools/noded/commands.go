@@ -24,9 +24,9 @@ import (
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/leavetext"
-	"rolekey/tools/internal/output"
 )
 
 // maxToken is the maximum size in bytes of the file or standard input from which a join token is read.
@@ -97,7 +97,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				return err
 			}
 
-			if output.IsTerminal(std.err) {
+			if console.IsTerminal(std.err) {
 				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
 			}
 
@@ -132,13 +132,13 @@ func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool,
 	switch {
 	case asJSON:
 		return printJSON(std.out, r)
-	case !output.IsTerminal(std.out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
+	case !console.IsTerminal(std.out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
 		fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", r.Name, r.Cluster, r.Version)
 	default:
 		fmt.Fprintf(std.out, "%s is now a node of cluster %s.\n", r.Name, s.ClusterName)
 	}
 
-	if output.IsTerminal(std.err) && !r.Unreached.IsValid() {
+	if console.IsTerminal(std.err) && !r.Unreached.IsValid() {
 		fmt.Fprintf(std.err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
 	}
 	return nil
@@ -162,7 +162,7 @@ func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 		"    %s\n"
 	address := safetext.Line(r.Replaced.Addresses[0].String())
 	dismissal := remaining.FormatDismissal(safetext.QuoteWord(r.Replaced.ID))
-	fmt.Fprint(w, output.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
+	fmt.Fprint(w, console.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
 }
 
 // printMissingGrants prints the grants that the services of a newly joined node have not received yet.
@@ -246,7 +246,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
-				fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.ForecastLeave(preview, deleteKeys)))
+				fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.ForecastLeave(preview, deleteKeys)))
 			}
 			return err
 		},
@@ -299,9 +299,9 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	} else {
 		fmt.Fprintln(std.out, "This machine has left its cluster.")
 	}
-	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.FormatLeaveWarning(left)))
+	fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.FormatLeaveWarning(left)))
 	if dismiss != "" && !asJSON {
-		fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
+		fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
 	}
 
 	return errors.Join(err, uninstallGaneti(ctx, root))
@@ -351,7 +351,7 @@ func printStatus(w io.Writer, s rpc.LocalStatusReply) {
 			freshness = "fresh"
 		}
 		name := s.Cluster.String()
-		if s.ClusterName != "" && output.IsTerminal(w) {
+		if s.ClusterName != "" && console.IsTerminal(w) {
 			name = fmt.Sprintf("%s (%s)", s.ClusterName, s.Cluster)
 		}
 

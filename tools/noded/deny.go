@@ -14,8 +14,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/checkreport"
-	"rolekey/tools/internal/output"
 )
 
 // errIncomplete means that "noded deny" has made its change, but the change has not fully taken effect
@@ -105,7 +105,7 @@ func printProblems(w io.Writer, list finding.List, texts ...string) {
 
 func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	for _, d := range list {
-		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, output.AdaptPhrase(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
+		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, console.AdaptPhrase(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
 	}
 }
 

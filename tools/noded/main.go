@@ -37,8 +37,8 @@ import (
 	"rolekey/noded"
 	"rolekey/rpc"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
 )
 
@@ -59,7 +59,7 @@ func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	return run(ctx, args, streams{
-		keyboard.NewKeyboard(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
+		console.NewKeyboard(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
 		&safetext.Writer{Out: os.Stderr, Edit: names},
 	})
 }

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/pki"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // checkTokenNode returns an error if the join token appears to be meant for a different machine. It
@@ -68,7 +68,7 @@ func anonymous(host string) bool {
 }
 
 func atTerminal(in io.Reader) bool {
-	_, ok := in.(*keyboard.Keyboard)
+	_, ok := in.(*console.Keyboard)
 	return ok
 }
 

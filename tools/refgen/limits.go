@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/pki"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func buildLimits(src source) *page {
@@ -32,7 +32,7 @@ does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
 	p.addTable([][]string{
 		{"What", "Range"},
 		{"Join token", formatRange(pki.MinTTL, pki.MaxTTL)},
-		{"Administrator's certificate for the remote API", "up to " + output.FormatDuration(pki.MaxLifetimeAdmin)},
+		{"Administrator's certificate for the remote API", "up to " + console.FormatDuration(pki.MaxLifetimeAdmin)},
 		{"Certificate that a grant gives to a node", formatRange(grants.MinLifetime, grants.MaxLifetime)},
 		{"Certificate that a grant gives to a person", formatRange(grants.MinPersonLifetime, grants.MaxLifetime)},
 	})
@@ -69,5 +69,5 @@ func formatBytes(n int) string {
 }
 
 func formatRange(least, most time.Duration) string {
-	return output.FormatDuration(least) + " to " + output.FormatDuration(most)
+	return console.FormatDuration(least) + " to " + console.FormatDuration(most)
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster/settings"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func buildSettings(src source) *page {
@@ -71,7 +71,7 @@ func describeValues(s *settings.Setting) string {
 
 func quoteValue(s *settings.Setting, v settings.Value) string {
 	if s.IsDuration() {
-		return `"` + output.FormatDuration(v.Duration()) + `"`
+		return `"` + console.FormatDuration(v.Duration()) + `"`
 	}
 	return `"` + s.Format(v) + `"`
 }

@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func newAccessCommand(a *core.App) *cobra.Command {
@@ -89,7 +89,7 @@ func printAccess(a *core.App, answers []auditsearch.Access, date string) error {
 		for _, row := range g.rows {
 			lines = append(lines, append([]string{" "}, row[:]...))
 		}
-		if err := output.WriteLines(a.Out, lines, ""); err != nil {
+		if err := console.WriteLines(a.Out, lines, ""); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
-	"rolekey/tools/internal/suggest"
+	"rolekey/tools/console"
 )
 
 // maxCallerWidth limits the column "Who", so that one long value cannot widen the whole table.
@@ -33,7 +32,7 @@ type eventsCommand struct {
 	person, request string
 	nodes, events   []string
 	limit           int
-	table           output.Table[event]
+	table           console.Table[event]
 }
 
 // event is a row of the table.
@@ -76,14 +75,14 @@ func NewCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-func newEventTable() output.Table[event] {
-	column := func(name, title string, text func(event) string) output.Column[event] {
-		return output.Column[event]{Name: name, Title: title, Text: text}
+func newEventTable() console.Table[event] {
+	column := func(name, title string, text func(event) string) console.Column[event] {
+		return console.Column[event]{Name: name, Title: title, Text: text}
 	}
-	return output.Table[event]{
+	return console.Table[event]{
 		Defaults: []string{"time", "node", "who", "what"},
-		Columns: []output.Column[event]{
-			column("time", "Time", func(e event) string { return output.FormatTime(e.Time) }),
+		Columns: []console.Column[event]{
+			column("time", "Time", func(e event) string { return console.FormatTime(e.Time) }),
 			column("node", "Node", func(e event) string { return e.Node }),
 			column("who", "Who", func(e event) string { return safetext.CutText(e.caller, maxCallerWidth, "...") }),
 			column("what", "What", func(e event) string { return describeEvent(&e.Line) }),
@@ -160,7 +159,7 @@ func (c *eventsCommand) buildParameters(p period) url.Values {
 
 // selectColumns returns the requested columns. With -o +FIELDS, the column "what" stays last, because
 // it is by far the widest.
-func (c *eventsCommand) selectColumns() ([]output.Column[event], error) {
+func (c *eventsCommand) selectColumns() ([]console.Column[event], error) {
 	if c.app.AsJSON && c.table.IsCustom() {
 		return nil, core.UsageErrorf("--json prints the whole events, so it does not work with -o, --no-headers or --separator")
 	}
@@ -173,7 +172,7 @@ func (c *eventsCommand) selectColumns() ([]output.Column[event], error) {
 }
 
 // printEvents prints the table, and says which period it covers.
-func (c *eventsCommand) printEvents(ctx context.Context, columns []output.Column[event], lines []wire.AuditLine, p period) error {
+func (c *eventsCommand) printEvents(ctx context.Context, columns []console.Column[event], lines []wire.AuditLine, p period) error {
 	if len(lines) == 0 {
 		c.app.PrintNote("No events match %s. --since sets another start, such as 30d.", p)
 		return nil
@@ -194,7 +193,7 @@ func (c *eventsCommand) printEvents(ctx context.Context, columns []output.Column
 		rows[i].caller = nameCaller(&rows[i].Line, nodeNames)
 	}
 
-	if err := output.WriteRows(c.app.Out, c.table.Format, columns, rows); err != nil {
+	if err := console.WriteRows(c.app.Out, c.table.Format, columns, rows); err != nil {
 		return err
 	}
 	c.app.PrintNote("%d event(s) %s.", len(rows), p)
@@ -217,8 +216,8 @@ func parseAct(name string) (audit.Act, error) {
 	}
 
 	if len(similar) == 0 {
-		similar = suggest.FindNearest(name, core.ToStrings(listActs()))
+		similar = console.FindNearest(name, core.ToStrings(listActs()))
 	}
 	return "", core.UsageErrorf("--event %.40q: there is no such event%s\nhint: -o +event shows the name of each event in the table",
-		name, suggest.FormatQuestion(similar))
+		name, console.FormatQuestion(similar))
 }

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // defaultPeriod is the length of the period if --since is not given.
@@ -36,7 +36,7 @@ type period struct{ since, until bound }
 
 // String describes the period for messages.
 func (p period) String() string {
-	return fmt.Sprintf("from %s to %s", output.FormatTime(p.since.time), output.FormatTime(p.until.time))
+	return fmt.Sprintf("from %s to %s", console.FormatTime(p.since.time), console.FormatTime(p.until.time))
 }
 
 // parsePeriod parses the values of --since and --until, which may be empty. Times without an offset are

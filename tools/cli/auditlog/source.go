@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // incompleteVerdict introduces the findings of a search that has not covered all logs.
@@ -73,7 +73,7 @@ const namesTimeout = 2 * time.Second
 // fetchNodeNames returns the names of the nodes, keyed by their UUIDs. The map is empty if the master
 // does not answer.
 func fetchNodeNames(ctx context.Context, a *core.App) map[string]string {
-	ctx, cancel := output.WithPatience(ctx, namesTimeout)
+	ctx, cancel := console.WithPatience(ctx, namesTimeout)
 	defer cancel()
 
 	var nodes []wire.Node

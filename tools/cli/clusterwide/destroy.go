@@ -10,8 +10,8 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/leavetext"
-	"rolekey/tools/internal/output"
 )
 
 // NewDestroyCommand returns the command "gnt-cluster destroy".
@@ -51,7 +51,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			var left rpc.LeaveReply
 			if !yes {
 				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
-					fmt.Fprint(a.Err, output.AdaptProse(a.Err, leavetext.ForecastLeave(left, deleteKeys)))
+					fmt.Fprint(a.Err, console.AdaptProse(a.Err, leavetext.ForecastLeave(left, deleteKeys)))
 				}
 				return core.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
@@ -61,7 +61,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			}
 
 			a.PrintNote("Cluster %s is destroyed.", i.Name)
-			fmt.Fprint(a.Err, output.AdaptProse(a.Err, leavetext.FormatLeaveWarning(left)))
+			fmt.Fprint(a.Err, console.AdaptProse(a.Err, leavetext.FormatLeaveWarning(left)))
 			return nil
 		},
 	}

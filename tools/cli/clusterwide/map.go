@@ -9,7 +9,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewMapCommand returns the command "gnt-cluster map".
@@ -51,15 +51,15 @@ func NewMapCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
+func printMap(a *core.App, m wire.Map, t *console.Table[wire.MapNode]) error {
 	master := string(m.MasterName)
 	if master == "" {
 		master = "none"
 	}
 
-	output.WriteItems(a.Out, []output.Item{
+	console.WriteItems(a.Out, []console.Item{
 		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", m.ClusterName, m.Cluster)},
-		{Key: "Map", Value: fmt.Sprintf("version %d.%d, issued %s", m.Epoch, m.Version, output.FormatTime(m.Issued))},
+		{Key: "Map", Value: fmt.Sprintf("version %d.%d, issued %s", m.Epoch, m.Version, console.FormatTime(m.Issued))},
 		{Key: "Hash", Value: m.Hash.String()},
 		{Key: "Master", Value: master},
 		{
@@ -70,7 +70,7 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 		{Key: "SSH reach", Value: string(m.SSHReach)},
 		{Key: "Recovery", Value: describeRecovery(m.Recovery)},
 	})
-	output.WriteItems(a.Out, listFormat4Items(m))
+	console.WriteItems(a.Out, listFormat4Items(m))
 
 	fmt.Fprintln(a.Out)
 	if err := core.PrintTable(a, t, m.Nodes); err != nil {
@@ -90,11 +90,11 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 
 // listFormat4Items returns the output lines for the fields that only maps of format version 4 have, or
 // nil for an older map.
-func listFormat4Items(m wire.Map) []output.Item {
+func listFormat4Items(m wire.Map) []console.Item {
 	if m.MinRSABits == 0 {
 		return nil
 	}
-	items := []output.Item{{Key: "Format", Value: "4"}, {Key: "Least RSA bits", Value: m.MinRSABits}}
+	items := []console.Item{{Key: "Format", Value: "4"}, {Key: "Least RSA bits", Value: m.MinRSABits}}
 	if m.Scopes == nil {
 		return items
 	}
@@ -102,7 +102,7 @@ func listFormat4Items(m wire.Map) []output.Item {
 	for _, s := range m.Scopes.Sets {
 		sets = append(sets, fmt.Sprintf("nodes: %d, people: %d", s.Nodes, s.People))
 	}
-	return append(items, output.Item{Key: "Nodes that are or were in a scope", Value: len(m.Scopes.Nodes)}, output.Item{Key: "Scopes", Value: sets})
+	return append(items, console.Item{Key: "Nodes that are or were in a scope", Value: len(m.Scopes.Nodes)}, console.Item{Key: "Scopes", Value: sets})
 }
 
 // omitUnconfirmed returns the parameter fact as the value of a cell in a node's table row. It
@@ -124,8 +124,8 @@ func describeRecovery(r wire.MapRecovery) string {
 
 // newMapTable returns the table of nodes for "gnt-cluster map". The parameter votes supplies the
 // column InMap: it maps the name of each candidate to "candidate" or "voter".
-func newMapTable(votes map[string]string) *output.Table[wire.MapNode] {
-	t := &output.Table[wire.MapNode]{Columns: []output.Column[wire.MapNode]{
+func newMapTable(votes map[string]string) *console.Table[wire.MapNode] {
+	t := &console.Table[wire.MapNode]{Columns: []console.Column[wire.MapNode]{
 		{Name: "name", Title: "Node", Value: func(n wire.MapNode) any { return n.Name }},
 		{Name: "role", Title: "Role", Value: func(n wire.MapNode) any { return n.Role }},
 		{Name: "vote", Title: "InMap", Value: func(n wire.MapNode) any { return cmp.Or(votes[string(n.Name)], "-") }},

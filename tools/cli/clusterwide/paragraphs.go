@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // printParagraphs prints paragraphs to a terminal.
@@ -20,7 +20,7 @@ func printParagraphs(ctx context.Context, a *core.App, paragraphs []finding.Para
 	reader := a.DescribeReader(ctx)
 	for _, p := range paragraphs {
 		for _, line := range reader.FormatParagraph(p) {
-			fmt.Fprintln(a.Out, output.AdaptProse(a.Out, line))
+			fmt.Fprintln(a.Out, console.AdaptProse(a.Out, line))
 		}
 	}
 }
@@ -28,7 +28,7 @@ func printParagraphs(ctx context.Context, a *core.App, paragraphs []finding.Para
 // printGrouped prints findings grouped by cause. On a terminal, a machine that is down takes one
 // paragraph.
 func printGrouped(ctx context.Context, a *core.App, list finding.List) {
-	if output.IsTerminal(a.Out) {
+	if console.IsTerminal(a.Out) {
 		printParagraphs(ctx, a, list.GroupByCause().ListParagraphs())
 	} else {
 		a.PrintFindings(ctx, a.Out, list)

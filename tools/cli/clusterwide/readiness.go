@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/readiness"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // printReadiness prints the last section of "gnt-cluster status", which shows how well the cluster is
@@ -32,7 +32,7 @@ func describeBackup(b readiness.Backup) string {
 	case b.Time.IsZero():
 		return "unknown"
 	}
-	text := output.FormatTime(b.Time)
+	text := console.FormatTime(b.Time)
 	if b.State != readiness.Current {
 		text += ", outdated"
 	}

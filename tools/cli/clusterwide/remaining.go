@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewRemainingCommand returns the command "gnt-cluster remaining".
@@ -87,11 +87,11 @@ func summarizeRemaining(r wire.Remaining) string {
 }
 
 func printEntries(a *core.App, list remaining.List) {
-	var items [][]output.Item
+	var items [][]console.Item
 	for _, e := range list {
 		until := "it does not expire"
 		if e.Until != nil {
-			until = output.FormatTime(*e.Until)
+			until = console.FormatTime(*e.Until)
 		} else if e.EndUnknown != "" {
 			until = "not known, because " + e.EndUnknown
 		} else if e.Reason == remaining.UsedAfterRevocation {
@@ -103,7 +103,7 @@ func printEntries(a *core.App, list remaining.List) {
 			severity += ", notice"
 		}
 
-		items = append(items, []output.Item{
+		items = append(items, []console.Item{
 			{Key: "ID", Value: core.OrNone(e.ID)},
 			{Key: "Holder", Value: string(e.Holder.Kind) + " " + e.Holder.Name},
 			{Key: "Credential", Value: strings.TrimSpace(string(e.Credential) + " " + strings.Join(e.Keys, ", "))},
@@ -114,7 +114,7 @@ func printEntries(a *core.App, list remaining.List) {
 		})
 	}
 
-	output.WriteList(a.Out, items)
+	console.WriteList(a.Out, items)
 }
 
 func newDismissCommand(a *core.App) *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // settingFlag is the command-line option for one cluster setting. setting.Kind determines which of the
@@ -163,13 +163,13 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 }
 
 // DescribeSetting returns the line that "gnt-cluster info" prints for the setting s.
-func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
+func DescribeSetting(s *settings.Setting, i *wire.Info) console.Item {
 	v, ok := settings.Read(s, i)
 	if !ok {
 		v, _ = settings.Read(s, &i.Rolekey)
 	}
 
-	item := output.Item{Key: cmp.Or(s.Label, s.Name()), Value: v.Word}
+	item := console.Item{Key: cmp.Or(s.Label, s.Name()), Value: v.Word}
 	switch s.Kind {
 	case settings.Number:
 		// The state has no value for a setting that has never been changed from its default.
@@ -177,9 +177,9 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	case settings.Duration:
 		item.Value = core.FormatSeconds(uint32(v.Number))
 	case settings.Days:
-		item.Value = output.FormatDuration(v.Duration())
+		item.Value = console.FormatDuration(v.Duration())
 	case settings.Switch:
-		item.Value = output.Switch(v.Word == settings.Yes)
+		item.Value = console.Switch(v.Word == settings.Yes)
 	case settings.Text:
 		item.Value = cmp.Or(v.Word, "none")
 	}
@@ -188,7 +188,7 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 
 // describeParams returns the settings that "gnt-cluster info" prints under "Cluster parameters". It
 // omits the two that are printed under "Candidate map".
-func describeParams(i *wire.Info) (items []output.Item) {
+func describeParams(i *wire.Info) (items []console.Item) {
 	for _, s := range settings.ListIn(settings.InParams) {
 		if s != settings.MapLease && s != settings.MapPolicy {
 			items = append(items, DescribeSetting(s, i))

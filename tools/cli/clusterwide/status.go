@@ -18,7 +18,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewStatusCommand returns the command "gnt-cluster status".
@@ -90,7 +90,7 @@ func chooseStatusExit(level finding.Severity) int {
 
 // printStatus prints s as text.
 func printStatus(ctx context.Context, a *core.App, s wire.Status) {
-	if output.IsTerminal(a.Out) {
+	if console.IsTerminal(a.Out) {
 		printProblems(ctx, a, &s)
 	} else {
 		printEachFinding(ctx, a, s)
@@ -109,7 +109,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 		access = remaining.FormatSummary(found, s.NotChecked)
 	}
 	if !s.Verified.IsZero() {
-		verified = output.FormatTime(s.Verified)
+		verified = console.FormatTime(s.Verified)
 	}
 
 	a.PrintData("")

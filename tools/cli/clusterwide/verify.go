@@ -16,11 +16,11 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
-	"rolekey/tools/internal/output"
 )
 
 // VerifyRow is one error, warning or repair, in the machine-readable format of "gnt-cluster verify
@@ -123,7 +123,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		return err
 	}
 
-	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
+	brief := console.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
 	// In brief mode, the log lines are collected in this buffer. They are printed only after an error,
 	// or if the job stores no findings.
 	var held strings.Builder
@@ -138,13 +138,13 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		a.PrintNote("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
 	}
 
-	now := output.NewScreen(a.Notes)
+	now := console.NewScreen(a.Notes)
 	state, err := core.AwaitJob(cmd.Context(), a, r.Job, core.JobFollower{
 		Line: func(l wire.LogEntry) {
 			now.ClearStatus()
 			r.Lines = append(r.Lines, l.Text)
 			if isRow := r.log.AddLine(l.Text); !a.AsJSON && (isRow || !quiet) {
-				fmt.Fprintln(lines, output.AdaptProse(a.Out, output.EscapeBlock(r.formatLine(l, quiet))))
+				fmt.Fprintln(lines, console.AdaptProse(a.Out, console.EscapeBlock(r.formatLine(l, quiet))))
 			}
 		},
 		Progress: func(wire.Progress) {},

@@ -8,7 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewVersionCommand returns the command "gnt-cluster version".
@@ -31,7 +31,7 @@ func NewVersionCommand(a *core.App) *cobra.Command {
 				return a.PrintJSON(v)
 			}
 
-			output.WriteItems(a.Out, []output.Item{
+			console.WriteItems(a.Out, []console.Item{
 				{Key: "Software version", Value: v.Software},
 				{Key: "Internode protocol", Value: v.RPC},
 				{Key: "Candidate map format", Value: v.Map},

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // DurationFlag is a flag for a duration. Unlike pflag's own type, it also accepts days, weeks and years.
@@ -15,7 +15,7 @@ func (v DurationFlag) String() string {
 	if v.To == nil || *v.To == 0 {
 		return ""
 	}
-	return output.FormatDuration(*v.To)
+	return console.FormatDuration(*v.To)
 }
 
 // Set implements pflag.Value.
@@ -29,7 +29,7 @@ func (DurationFlag) Type() string { return "duration" }
 
 // FormatSeconds formats n seconds as a duration without trailing zero units, such as "2m" instead of
 // "2m0s".
-func FormatSeconds(n uint32) string { return output.FormatHours(time.Duration(n) * time.Second) }
+func FormatSeconds(n uint32) string { return console.FormatHours(time.Duration(n) * time.Second) }
 
 // WholeSeconds converts the value d of an option to seconds, the unit that the candidate map uses. It
 // returns a usage error unless d is a positive, whole number of seconds within range.

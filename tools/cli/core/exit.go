@@ -7,7 +7,7 @@ import (
 	"net/url"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // Exit codes.
@@ -87,7 +87,7 @@ func FindExitCode(err error) int {
 	if errors.As(err, &exit) {
 		return exit.Code
 	}
-	if errors.As(err, new(*output.UnknownFieldError)) {
+	if errors.As(err, new(*console.UnknownFieldError)) {
 		return ExitUnknownField
 	}
 	if code, ok := exitOf[cluster.CodeOf(err)]; ok {

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ganetiClass maps error codes to the classes that Ganeti prints for unmet prerequisites. An error
@@ -49,7 +49,7 @@ type failure struct {
 func PrintError(w io.Writer, err error) {
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		if exit.Text != "" {
-			fmt.Fprintln(w, output.AdaptProse(w, exit.Text))
+			fmt.Fprintln(w, console.AdaptProse(w, exit.Text))
 		}
 		return
 	}
@@ -59,21 +59,21 @@ func PrintError(w io.Writer, err error) {
 	}
 
 	f := describeFailure(err)
-	if output.IsTerminal(w) {
+	if console.IsTerminal(w) {
 		f.preamble = "Error: "
 		f.text = shortenCallError(f.text, err)
 	}
 
-	fmt.Fprintln(w, output.AdaptProse(w, f.preamble+f.text))
+	fmt.Fprintln(w, console.AdaptProse(w, f.preamble+f.text))
 	if hint := strings.TrimSpace(f.hint); hint != "" {
-		fmt.Fprintln(w, output.AdaptProse(w, "hint: "+output.EscapeBlock(hint)))
+		fmt.Fprintln(w, console.AdaptProse(w, "hint: "+console.EscapeBlock(hint)))
 	}
 }
 
 func describeFailure(err error) failure {
 	var misuse UsageError
 	var clientMisuse client.UsageError
-	var unknownField *output.UnknownFieldError
+	var unknownField *console.UnknownFieldError
 	var prereq *PrereqError
 	var veto HooksError
 	var coded *cluster.Error
@@ -86,20 +86,20 @@ func describeFailure(err error) failure {
 	case errors.As(err, &unknownField):
 		return failure{text: unknownField.Error()}
 	case errors.As(err, &prereq):
-		return failure{fmt.Sprintf(prereqPreamble, prereq.Class), output.EscapeBlock(prereq.Text), prereq.Hint}
+		return failure{fmt.Sprintf(prereqPreamble, prereq.Class), console.EscapeBlock(prereq.Text), prereq.Hint}
 	case errors.As(err, &veto):
-		return failure{plainPreamble, output.EscapeBlock(string(veto)), ""}
+		return failure{plainPreamble, console.EscapeBlock(string(veto)), ""}
 	case !errors.As(err, &coded):
-		return failure{executionPreamble, output.EscapeBlock(err.Error()), ""}
+		return failure{executionPreamble, console.EscapeBlock(err.Error()), ""}
 	case coded.Code == cluster.CodeHooksFailed:
-		return failure{plainPreamble, output.EscapeBlock(coded.Message), ""}
+		return failure{plainPreamble, console.EscapeBlock(coded.Message), ""}
 	case client.IsSilent(err):
 		return failure{"", coded.Message, coded.Hint}
 	case coded.Code == cluster.CodeQueueDrained:
 		return failure{plainPreamble, drainedText, coded.Hint}
 	}
 
-	f := failure{executionPreamble, output.EscapeBlock(ExtractMessage(err, coded)), coded.Hint}
+	f := failure{executionPreamble, console.EscapeBlock(ExtractMessage(err, coded)), coded.Hint}
 	if class := ganetiClass[coded.Code]; class != "" {
 		f.preamble = fmt.Sprintf(prereqPreamble, class)
 	}
@@ -117,7 +117,7 @@ func shortenCallError(text string, err error) string {
 	cause := call.Err.Error()
 	switch errno, isErrno := errors.AsType[syscall.Errno](call); {
 	case call.Timeout():
-		cause = output.TimedOut
+		cause = console.TimedOut
 	case errors.Is(call, io.EOF), errors.Is(call, io.ErrUnexpectedEOF):
 		cause = "the connection was closed"
 	case errors.Is(call, fs.ErrNotExist):
@@ -126,7 +126,7 @@ func shortenCallError(text string, err error) string {
 		cause = errno.Error()
 	}
 
-	return strings.Replace(text, call.Error(), output.EscapeBlock(cause), 1)
+	return strings.Replace(text, call.Error(), console.EscapeBlock(cause), 1)
 }
 
 // ExtractMessage returns the text of err in a shorter form. The parameter coded is a cluster.Error
@@ -148,7 +148,7 @@ func (a *App) describeLostConnection(err error) error {
 	f := describeFailure(err)
 	text := "Result not known: " + f.text
 	if f.hint != "" {
-		text += "\nhint: " + output.EscapeBlock(f.hint)
+		text += "\nhint: " + console.EscapeBlock(f.hint)
 	}
 	return &ExitError{Code: FindExitCode(err), Text: text}
 }

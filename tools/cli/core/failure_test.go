@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/termtest"
 )
 
@@ -38,7 +38,7 @@ func TestErrorOnTerminalAndInPipe(t *testing.T) {
 		{late, "Error: ask noded: timed out", execution + late.Error()},
 		{closed, "Error: ask noded: the connection was closed", execution + closed.Error()},
 		// The words of a silent daemon do not make an error one of that kind.
-		{cluster.Errorf(cluster.CodeConflict, silence), "Error: " + output.EscapeBlock(silence), prereq + output.EscapeBlock(silence)},
+		{cluster.Errorf(cluster.CodeConflict, silence), "Error: " + console.EscapeBlock(silence), prereq + console.EscapeBlock(silence)},
 	} {
 		var pipe strings.Builder
 		PrintError(&pipe, c.err)

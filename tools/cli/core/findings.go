@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ownNameTimeout is the timeout for asking noded for this machine's node name.
@@ -18,7 +18,7 @@ const ownNameTimeout = time.Second
 // used to adapt the commands that findings suggest to the user's situation. The name is empty if noded
 // does not report one.
 func (a *App) DescribeReader(ctx context.Context) finding.Reader {
-	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: output.FormatTime}
+	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: console.FormatTime}
 	if a.Client == nil {
 		return r
 	}
@@ -54,7 +54,7 @@ func (a *App) PrintFindings(ctx context.Context, w io.Writer, list finding.List)
 	reader := a.DescribeReader(ctx)
 	for _, f := range list.GroupByCause() {
 		for _, line := range reader.FormatLines(f) {
-			fmt.Fprintln(w, output.AdaptProse(w, line))
+			fmt.Fprintln(w, console.AdaptProse(w, line))
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // JobFollower displays a running job. After each change of the job, AwaitJob calls Line, Progress and
@@ -17,15 +17,15 @@ type JobFollower struct {
 	Progress func(wire.Progress) // receives each new line of progress
 	Update   func(*JobState)     // receives the whole job; may be nil
 
-	own    bool           // this command submitted the job, so polling retries "not found"
-	screen *output.Screen // screen whose status line is cleared if polling fails; may be nil
+	own    bool            // this command submitted the job, so polling retries "not found"
+	screen *console.Screen // screen whose status line is cleared if polling fails; may be nil
 }
 
 // NewOwnFollower returns a Follower for a job that this command has submitted. It prints the job's
 // progress to a.Notes, but skips warnings and results. The caller must print those afterwards with
 // App.End or App.EndWithError.
 func NewOwnFollower(a *App, id int64) JobFollower {
-	s := output.NewScreen(a.Notes)
+	s := console.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
 		s.ClearStatus()
 		if !jobresult.IsKeptForEnd(text) {
@@ -45,11 +45,11 @@ func NewOwnFollower(a *App, id int64) JobFollower {
 
 // NewFollower returns a follower that prints the messages of a job. On a terminal, the
 // progress is a single line, which is updated until the job has finished.
-func NewFollower(s *output.Screen, id int64) JobFollower { return buildFollower(s, id, s.PrintLine) }
+func NewFollower(s *console.Screen, id int64) JobFollower { return buildFollower(s, id, s.PrintLine) }
 
 // buildFollower returns a follower that prints to s. On a terminal, printProgress receives only the
 // last line of progress, when the job has finished. Elsewhere it receives every line.
-func buildFollower(s *output.Screen, id int64, printProgress func(string)) JobFollower {
+func buildFollower(s *console.Screen, id int64, printProgress func(string)) JobFollower {
 	return JobFollower{
 		screen: s,
 		Line:   func(l wire.LogEntry) { s.PrintLine(FormatLogTime(l.Time) + " " + l.Text) },
@@ -96,7 +96,7 @@ func NewPlainFollower(a *App, id int64) JobFollower {
 	f.Line = func(l wire.LogEntry) {
 		if !jobresult.IsKeptForEnd(l.Text) && !printed[l.Text] {
 			printed[l.Text] = true
-			screen.PrintLine(output.TrimInfoLabel(l.Text))
+			screen.PrintLine(console.TrimInfoLabel(l.Text))
 		}
 	}
 

@@ -8,14 +8,14 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/termtest"
 )
 
 // TestFollowOnATerminal: the progress is one updated line. Log lines and the result stay.
 func TestFollowOnATerminal(t *testing.T) {
 	var b bytes.Buffer
-	s := output.NewTerminal(&b, func() int { return 60 })
+	s := console.NewTerminal(&b, func() int { return 60 })
 	f := NewFollower(s, 7)
 	j := &JobState{jobresult.Job{Status: "queued"}}
 	f.Update(j)

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // identity is a file with a person's private keys: age identities, or an SSH key. If the file is
@@ -108,14 +108,14 @@ func (i *identity) DecryptFile(files []string) (cluster.Secret, error) {
 // askPassphrase prompts for the file's passphrase on the terminal, even if standard input is a pipe.
 func (i *identity) askPassphrase() ([]byte, error) {
 	in := i.a.OpenInput()
-	if _, typed := in.(*keyboard.Keyboard); !typed && findTerminal() != "" {
+	if _, typed := in.(*console.Keyboard); !typed && findTerminal() != "" {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 			defer tty.Close()
-			in = keyboard.NewKeyboard(tty, i.a.Done)
+			in = console.NewKeyboard(tty, i.a.Done)
 		}
 	}
 
-	terminal, ok := in.(*keyboard.Keyboard)
+	terminal, ok := in.(*console.Keyboard)
 	if !ok {
 		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: "+
 			"use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))

@@ -8,19 +8,19 @@ import (
 	"strings"
 
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
-// OpenInput returns standard input. The result is a *keyboard.Keyboard if standard input is a terminal.
+// OpenInput returns standard input. The result is a *console.Keyboard if standard input is a terminal.
 func (a *App) OpenInput() io.Reader {
 	if a.In == nil {
-		return keyboard.NewKeyboard(os.Stdin, a.Done)
+		return console.NewKeyboard(os.Stdin, a.Done)
 	}
 	return a.In
 }
 
 // ReadHidden prints a prompt, and reads a line without echo.
-func (a *App) ReadHidden(in *keyboard.Keyboard, text string) ([]byte, error) {
+func (a *App) ReadHidden(in *console.Keyboard, text string) ([]byte, error) {
 	fmt.Fprint(a.Err, text)
 	password, err := in.Password()
 	fmt.Fprintln(a.Err)

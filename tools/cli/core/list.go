@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/query"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ListOptions holds the fields and flags of a list command, which prints rows in the same way as Ganeti's
@@ -19,7 +19,7 @@ type ListOptions[T any] struct {
 	Table    *query.Table[T]
 	Defaults []string // default fields of the text output
 	Object   []string // default fields of the JSON output
-	format   output.Format
+	format   console.Format
 	verbose  bool
 	Filter   string
 	Units    UnitFlag
@@ -30,7 +30,7 @@ type ListOptions[T any] struct {
 
 	// Overview, if set, replaces the default columns on a terminal, unless the user asks for JSON or a
 	// custom format.
-	Overview []output.Column[T]
+	Overview []console.Column[T]
 }
 
 // AddFlags adds the flags to a command.
@@ -42,14 +42,14 @@ func (l *ListOptions[T]) AddFlags(cmd *cobra.Command) {
 }
 
 // selectColumns returns the requested columns, and the names of unknown ones.
-func (l *ListOptions[T]) selectColumns(defaults []string) (columns []output.Column[T], unknown []string) {
+func (l *ListOptions[T]) selectColumns(defaults []string) (columns []console.Column[T], unknown []string) {
 	for _, name := range l.format.SelectFields(defaults) {
 		f, ok := l.Table.Find(name)
 		if !ok {
 			unknown = append(unknown, name)
 		}
 
-		columns = append(columns, output.Column[T]{
+		columns = append(columns, console.Column[T]{
 			Name:  f.Name,
 			Title: f.Title,
 			Value: func(row T) any { return f.Cell(row).Value },
@@ -114,7 +114,7 @@ func (l *ListOptions[T]) PrintRows(a *App, rows []T) error {
 	if len(unknown) > 0 {
 		err = explainUnknown(unknown, l.Table.Names())
 	}
-	if err != nil && (a.AsJSON || (len(unknown) == len(columns) && output.IsTerminal(a.Out))) {
+	if err != nil && (a.AsJSON || (len(unknown) == len(columns) && console.IsTerminal(a.Out))) {
 		return err
 	}
 
@@ -125,7 +125,7 @@ func (l *ListOptions[T]) PrintRows(a *App, rows []T) error {
 func explainUnknown(unknown, known []string) error {
 	text := "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")
 	for _, name := range unknown {
-		if question := output.SuggestField(name, known); question != "" {
+		if question := console.SuggestField(name, known); question != "" {
 			text += "\nhint: " + name + " is not a field" + question
 		}
 	}
@@ -157,7 +157,7 @@ func formatCell(c query.Cell, verbose bool) string {
 			return string(b)
 		}
 	}
-	return output.JoinLines(output.FormatValue(c.Value))
+	return console.JoinLines(console.FormatValue(c.Value))
 }
 
 // FieldReport is the JSON output of the command list-fields for one field.
@@ -214,7 +214,7 @@ func listFields[T any](a *App, table *query.Table[T], names []string, noHeaders 
 	if a.AsJSON {
 		err = a.PrintJSON(reports)
 	} else {
-		err = output.WriteLines(a.Out, lines, separator)
+		err = console.WriteLines(a.Out, lines, separator)
 	}
 
 	if len(unknown) > 0 {

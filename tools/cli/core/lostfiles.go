@@ -8,8 +8,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/keyboard"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ChangeNode is like RunJob, for a request that may revoke grants from a node. A node deletes a grant's
@@ -17,7 +16,7 @@ import (
 // copy of these files. On a terminal, ChangeNode asks for confirmation before such files are deleted.
 // Scripts just get the job's warning.
 func ChangeNode(ctx context.Context, a *App, s Submission, verb, path string, body any, describe JobDescriber) error {
-	_, hasKeyboard := a.OpenInput().(*keyboard.Keyboard)
+	_, hasKeyboard := a.OpenInput().(*console.Keyboard)
 	canAsk := hasKeyboard && a.IsInteractive()
 	awaitsChange := !s.DryRun && !s.Submit
 	if canAsk && awaitsChange {
@@ -52,7 +51,7 @@ func findLostFiles(ctx context.Context, a *App, verb, path string, body any) fin
 	if a.Client.Call(ctx, verb, AppendQuery(path, "dry-run=1"), body, &id) != nil {
 		return nil
 	}
-	state, _ := AwaitJob(ctx, a, id, NewFollower(output.NewScreen(io.Discard), id))
+	state, _ := AwaitJob(ctx, a, id, NewFollower(console.NewScreen(io.Discard), id))
 	return state.ListFindings().SelectCode(jobresult.CodeLostFiles)
 }
 

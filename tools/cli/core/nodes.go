@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/suggest"
+	"rolekey/tools/console"
 )
 
 // NormalizeName returns the canonical form of a node's name, because daemons compare names exactly. If
@@ -62,11 +62,11 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 		}
 	}
 
-	like := suggest.FindNearest(ref, names)
+	like := console.FindNearest(ref, names)
 	if len(like) > 1 {
 		like = nil
 	}
-	refusal.Hint = "gnt-node list shows all" + suggest.FormatQuestion(like)
+	refusal.Hint = "gnt-node list shows all" + console.FormatQuestion(like)
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // Commands print four kinds of text, with the functions below. Only the format string can produce line
@@ -45,14 +45,14 @@ func (a *App) PrintWarning(format string, args ...any) { printProse(a.Err, forma
 func (a *App) PrintNote(format string, args ...any) { printProse(a.Notes, format, args) }
 
 func printProse(w io.Writer, format string, args []any) {
-	fmt.Fprintln(w, output.AdaptProse(w, fmt.Sprintf(format, safetext.Args(args)...)))
+	fmt.Fprintln(w, console.AdaptProse(w, fmt.Sprintf(format, safetext.Args(args)...)))
 }
 
 // PrintJSON prints a value as indented JSON.
 func (a *App) PrintJSON(v any) error {
 	v, err := a.markUnconfirmed(v)
 	if err == nil {
-		err = output.WriteJSON(a.Out, v)
+		err = console.WriteJSON(a.Out, v)
 	}
 	if err != nil {
 		return fmt.Errorf("print JSON: %w", err)
@@ -61,7 +61,7 @@ func (a *App) PrintJSON(v any) error {
 }
 
 // PrintTable prints the requested columns of a table.
-func PrintTable[T any](a *App, t *output.Table[T], rows []T) error {
+func PrintTable[T any](a *App, t *console.Table[T], rows []T) error {
 	columns, err := t.SelectColumns(a.AsJSON)
 	if err != nil {
 		return err
@@ -70,11 +70,11 @@ func PrintTable[T any](a *App, t *output.Table[T], rows []T) error {
 }
 
 // PrintColumns prints rows as text, or as JSON with --json.
-func PrintColumns[T any](a *App, f output.Format, columns []output.Column[T], rows []T) error {
+func PrintColumns[T any](a *App, f console.Format, columns []console.Column[T], rows []T) error {
 	if !a.AsJSON {
-		return output.WriteRows(a.Out, f, columns, rows)
+		return console.WriteRows(a.Out, f, columns, rows)
 	}
-	objects, err := output.EncodeRows(columns, rows)
+	objects, err := console.EncodeRows(columns, rows)
 	if err != nil {
 		return err
 	}
@@ -84,21 +84,21 @@ func PrintColumns[T any](a *App, f output.Format, columns []output.Column[T], ro
 // WantsOverview reports whether a table may use columns chosen for human readers: the output is a
 // terminal, and neither JSON nor a custom format was requested. Otherwise the default columns must
 // stay, because scripts rely on them.
-func (a *App) WantsOverview(f output.Format) bool {
-	return !a.AsJSON && !f.IsCustom() && output.IsTerminal(a.Out)
+func (a *App) WantsOverview(f console.Format) bool {
+	return !a.AsJSON && !f.IsCustom() && console.IsTerminal(a.Out)
 }
 
 // IsInteractive reports whether standard error is a terminal.
-func (a *App) IsInteractive() bool { return output.IsTerminal(a.Err) }
+func (a *App) IsInteractive() bool { return console.IsTerminal(a.Err) }
 
 // ShowWait shows on a terminal what the command is waiting for, until stop is called.
-func (a *App) ShowWait(what string) (stop func()) { return output.NewScreen(a.Notes).ShowWait(what) }
+func (a *App) ShowWait(what string) (stop func()) { return console.NewScreen(a.Notes).ShowWait(what) }
 
 // SelectRawOutput returns the writer through which the output of programs run on nodes goes to standard
 // output. It escapes control characters on a terminal, and leaves the data unchanged in a pipe or a
 // file.
 func (a *App) SelectRawOutput() io.Writer {
-	if output.IsTerminal(a.Out) {
+	if console.IsTerminal(a.Out) {
 		return a.Out
 	}
 	return safetext.Plain(a.Out)
@@ -117,7 +117,7 @@ func ToStrings[T ~string](list []T) []string {
 // is returned unchanged.
 func LocalizeTime(text string) string {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return output.FormatTime(t)
+		return console.FormatTime(t)
 	}
 	return text
 }

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // JobState is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
@@ -76,7 +76,7 @@ func FollowJob(ctx context.Context, a *App, s Submission, id int64, describe Job
 // countNodes returns the size of the cluster, or 0 after an error. The request may fail simply because
 // the command's job has revoked the user's own access. So an error must not fail the command.
 func countNodes(ctx context.Context, a *App) int {
-	ctx, cancel := output.WithPatience(ctx, time.Second)
+	ctx, cancel := console.WithPatience(ctx, time.Second)
 	defer cancel()
 	var nodes []struct{}
 	if a.Client.Get(ctx, "/2/nodes", &nodes) != nil {

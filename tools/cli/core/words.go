@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/cluster/settings"
-	"rolekey/tools/internal/suggest"
+	"rolekey/tools/console"
 )
 
 // SwitchFlag is a flag with the values yes and no, as in Ganeti.
@@ -76,7 +76,7 @@ func (v WordFlag) checkWord() error {
 		return nil
 	}
 	last := len(words) - 1
-	return fmt.Errorf("want %s or %s%s", strings.Join(words[:last], ", "), words[last], suggest.FormatQuestion(suggest.FindNearest(*v.To, words)))
+	return fmt.Errorf("want %s or %s%s", strings.Join(words[:last], ", "), words[last], console.FormatQuestion(console.FindNearest(*v.To, words)))
 }
 
 // CheckWords validates the values of all flags of type Word that were set on cmd's command line.

@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // condenseDownNodes shortens the parameter shown, the findings to display on a terminal, and
@@ -152,7 +152,7 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 		return "has no bound in time"
 	}
 
-	phrase := "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
+	phrase := "expires by " + console.FormatTime(*deadline) + "; open connections do not end then"
 	if slices.ContainsFunc(all, isLasting) {
 		phrase += ", and a removed recipient key does not expire"
 	}

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func atHour(hour int) *time.Time { return new(time.Date(2031, 1, 1, hour, 0, 0, 0, time.UTC)) }
@@ -42,7 +42,7 @@ func TestDownNodeGetsOneDeadlineAndTwoRemedies(t *testing.T) {
 	e := demoteWithNodeDown()
 	want := `Revoked access may still work on n3.
 ERROR: n3; holder n2: revoked access may still work on a node that does not answer
-  - n3: revoked access expires by ` + output.FormatTime(*atHour(4)) + `; open connections do not end then
+  - n3: revoked access expires by ` + console.FormatTime(*atHour(4)) + `; open connections do not end then
   If the machine runs, on n3:
     systemctl restart rolekey-noded
   If the machine is gone:
@@ -89,7 +89,7 @@ func TestDeadlineIsNeverEarly(t *testing.T) {
 		c.change(&e)
 		want, times := "no bound", 0
 		if c.want != nil {
-			want, times = output.FormatTime(*c.want), 1
+			want, times = console.FormatTime(*c.want), 1
 		}
 		got, _ := renderForScript(t, e)
 		if !strings.Contains(got, want) || strings.Count(got, "expires") != times || strings.Contains(got, "This ends") || !strings.Contains(got, "systemctl restart") {
@@ -106,7 +106,7 @@ func TestEachDownNodeHasItsDeadline(t *testing.T) {
 		e.Job.Findings = append(e.Job.Findings, f)
 	}
 	got, _ := renderForScript(t, e)
-	if strings.Count(got, "ERROR") != 1 || !strings.Contains(got, "- e: revoked access expires by "+output.FormatTime(*atHour(4))) || strings.Count(got, "expires") != 5 {
+	if strings.Count(got, "ERROR") != 1 || !strings.Contains(got, "- e: revoked access expires by "+console.FormatTime(*atHour(4))) || strings.Count(got, "expires") != 5 {
 		t.Error(got)
 	}
 }
@@ -129,7 +129,7 @@ func TestTerminalGetsAllIfNoDeadlineIsKnown(t *testing.T) {
 func TestRecipientKeyDoesNotHideTheDeadline(t *testing.T) {
 	e := demoteWithNodeDown()
 	all := append(e.Job.Findings, makeAccess(remaining.OldLock, remaining.RecipientKey, nil))
-	want := "expires by " + output.FormatTime(*atHour(4)) + "; open connections do not end then, and a removed recipient key does not expire"
+	want := "expires by " + console.FormatTime(*atHour(4)) + "; open connections do not end then, and a removed recipient key does not expire"
 	if got := e.Job.describeDeadline("n3", all); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -138,7 +138,7 @@ func TestRecipientKeyDoesNotHideTheDeadline(t *testing.T) {
 func TestPastUseDoesNotHideTheDeadline(t *testing.T) {
 	e := demoteWithNodeDown()
 	all := append(e.Job.Findings, makeAccess(remaining.UsedAfterRevocation, remaining.SSHKey, nil))
-	want := "expires by " + output.FormatTime(*atHour(4)) + "; open connections do not end then"
+	want := "expires by " + console.FormatTime(*atHour(4)) + "; open connections do not end then"
 	if got := e.Job.describeDeadline("n3", all); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

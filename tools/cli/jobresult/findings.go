@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // These finding codes come from the master and get special handling in commands. That handling does not
@@ -207,10 +207,10 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 		text = "the end of its trust is not known, because " + n.EndUnknown + "; " + text
 	} else if !j.OnlyServices && !j.hasOnlyLateServices(n) {
 		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s",
-			output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
+			console.FormatTimeOr(n.RPCUntil, "no bound"), console.FormatTimeOr(n.SSHUntil, "no bound"), text)
 	}
 	if n.GrantsUntil != nil {
-		text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
+		text += "; its certificates for services expire at " + console.FormatTime(*n.GrantsUntil)
 	}
 	return text
 }

@@ -32,7 +32,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ExitOpen is the exit code of a command that succeeded but whose change is not complete, for example
@@ -127,7 +127,7 @@ func (v View) hidesFinding(f finding.Finding) bool {
 // order of the existing keys.
 func (e Ending) encodeJSON(list finding.List) (json.RawMessage, error) {
 	var b bytes.Buffer
-	if err := output.WriteJSON(&b, e.JSON); err != nil {
+	if err := console.WriteJSON(&b, e.JSON); err != nil {
 		return nil, fmt.Errorf("print JSON: %w", err)
 	}
 
@@ -141,7 +141,7 @@ func (e Ending) encodeJSON(list finding.List) (json.RawMessage, error) {
 	}
 
 	b.WriteString(`"findings":`)
-	if err := output.WriteJSON(&b, list); err != nil {
+	if err := console.WriteJSON(&b, list); err != nil {
 		return nil, fmt.Errorf("print JSON: %w", err)
 	}
 	return append(b.Bytes(), '}'), nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/report/textform"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // IsKeptForEnd reports whether a line of a job's log or progress should be held back while the job
@@ -50,11 +50,11 @@ func (j *Job) describeNodeCount(omitsCount bool, changedNode string) string {
 var utcTime = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`) })
 
 // LocalizeTimes replaces the RFC 3339 UTC timestamps in a job's progress line with local times,
-// formatted by output.FormatTime.
+// formatted by console.FormatTime.
 func LocalizeTimes(line string) string {
 	return utcTime().ReplaceAllStringFunc(line, func(text string) string {
 		if t, err := time.Parse(time.RFC3339, text); err == nil {
-			return output.FormatTime(t)
+			return console.FormatTime(t)
 		}
 		return text
 	})

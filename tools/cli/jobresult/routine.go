@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // stepCommand is the command that advances the rotations of service CAs to their next phase.
@@ -101,7 +101,7 @@ func (e Ending) abridgesFinding(f finding.Finding) bool {
 // the conditions stated in the details.
 func abridgeFinding(f finding.Finding) finding.Finding {
 	if f.Until != nil && !hasReason(f, remaining.RemovedMachine) {
-		f.Text += "; this ends by " + output.FormatTime(*f.Until)
+		f.Text += "; this ends by " + console.FormatTime(*f.Until)
 	}
 
 	f.Until = nil

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func TestOnlyUsualConsequencesAreAbridged(t *testing.T) {
@@ -45,10 +45,10 @@ func TestOnlyUsualConsequencesAreAbridged(t *testing.T) {
 		got, _ := renderForScript(t, e)
 		got = LocalizeTimes(got)
 		for text, want := range map[string]bool{
-			f.Text:                        true,
-			"systemctl restart":           c.hasRemedies,
-			"gnt-job info 7":              !c.hasRemedies,
-			output.FormatTime(*atHour(2)): c.hasDate,
+			f.Text:                         true,
+			"systemctl restart":            c.hasRemedies,
+			"gnt-job info 7":               !c.hasRemedies,
+			console.FormatTime(*atHour(2)): c.hasDate,
 		} {
 			if strings.Contains(got, text) != want {
 				t.Errorf("%s: has %q: got %t, want %t:\n%s", name, text, !want, want, got)

@@ -13,8 +13,8 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/output"
 )
 
 // cancelGroups is the number of leading entries in jobGroups that "gnt-job cancel" offers as flags:
@@ -74,7 +74,7 @@ func selectJobsToCancel(ctx context.Context, a *core.App, filter *query.Filter, 
 	if len(ids) == 0 || force {
 		return ids, nil
 	}
-	return ids, a.RequireConfirmation(output.AdaptPhrase(a.Err, fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids))))
+	return ids, a.RequireConfirmation(console.AdaptPhrase(a.Err, fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids))))
 }
 
 // CancelJob asks the master to cancel a job.

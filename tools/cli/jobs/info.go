@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // Report is the JSON output of "gnt-job info".
@@ -109,10 +109,10 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 			}
 
 			for _, r := range list {
-				output.WriteList(a.Out, [][]output.Item{r.ListItems(a)})
+				console.WriteList(a.Out, [][]console.Item{r.ListItems(a)})
 				r.PrintFindings(cmd.Context(), a, "  ")
 			}
-			if output.IsTerminal(a.Out) {
+			if console.IsTerminal(a.Out) {
 				a.PrintNote("Add --json for the parameters and results.")
 			}
 			return nil
@@ -137,31 +137,31 @@ func getJob(a *core.App, cmd *cobra.Command, arg string, j *wire.Job) error {
 
 // ListItems returns the report as items for text output: an overview if the output is a terminal, and
 // Ganeti's format otherwise.
-func (r Report) ListItems(a *core.App) []output.Item {
-	if output.IsTerminal(a.Out) {
+func (r Report) ListItems(a *core.App) []console.Item {
+	if console.IsTerminal(a.Out) {
 		return r.listOverview()
 	}
 
-	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
+	out := []console.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
 	for _, t := range []struct {
 		name string
 		time *time.Time
 	}{{"Received", r.Received}, {"Processing start", r.Start}, {"Processing end", r.End}} {
 		if t.time != nil {
-			out = append(out, output.Item{Key: t.name, Value: output.FormatTime(*t.time)})
+			out = append(out, console.Item{Key: t.name, Value: console.FormatTime(*t.time)})
 		}
 	}
 	if r.Start != nil && r.End != nil {
-		out = append(out, output.Item{Key: "Total processing time", Value: fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
+		out = append(out, console.Item{Key: "Total processing time", Value: fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
 	}
 
-	out = append(out, output.Item{Key: "Submitted by", Value: r.Actor})
+	out = append(out, console.Item{Key: "Submitted by", Value: r.Actor})
 	if r.Person != nil {
-		out = append(out, output.Item{Key: "Person", Value: *r.Person})
+		out = append(out, console.Item{Key: "Person", Value: *r.Person})
 	}
-	out = append(out, output.Item{Key: "Request", Value: r.RequestID})
+	out = append(out, console.Item{Key: "Request", Value: r.RequestID})
 	if r.Error != nil {
-		out = append(out, output.Item{Key: "Error", Value: *r.Error})
+		out = append(out, console.Item{Key: "Error", Value: *r.Error})
 	}
 
 	var ops, log []string
@@ -169,17 +169,17 @@ func (r Report) ListItems(a *core.App) []output.Item {
 		ops = append(ops, fmt.Sprintf("%s: %s", r.OpStatus[i], op))
 	}
 	for _, l := range r.Log {
-		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
+		log = append(log, console.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
 	}
 
-	return append(out, []output.Item{
+	return append(out, []console.Item{
 		{Key: "Opcodes", Value: ops}, {Key: "Log", Value: log}, {Key: "Progress", Value: r.listProgress()}, {Key: "Unreachable", Value: r.listUnreachable()},
 	}...)
 }
 
 func (r Report) listProgress() (lines []string) {
 	for _, p := range r.Progress {
-		lines = append(lines, output.FormatTime(p.Time)+" "+jobresult.LocalizeTimes(p.Text))
+		lines = append(lines, console.FormatTime(p.Time)+" "+jobresult.LocalizeTimes(p.Text))
 	}
 	return lines
 }
@@ -202,7 +202,7 @@ func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
 		return
 	}
 	title := "Findings: |"
-	if output.IsTerminal(a.Out) {
+	if console.IsTerminal(a.Out) {
 		title = "findings:"
 	}
 	a.PrintData("%s%s", indent, title)

@@ -10,13 +10,13 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // listOverviewColumns returns the columns of "gnt-job list" on a terminal, which show who did what and
 // when.
-func listOverviewColumns() []output.Column[wire.JobHead] {
-	return []output.Column[wire.JobHead]{
+func listOverviewColumns() []console.Column[wire.JobHead] {
+	return []console.Column[wire.JobHead]{
 		{Title: "ID", Value: func(j wire.JobHead) any { return j.ID }},
 		{Title: "Submitted", Text: formatSubmission},
 		{Title: "By", Text: nameSubmitter},
@@ -27,33 +27,33 @@ func listOverviewColumns() []output.Column[wire.JobHead] {
 
 // listOverview returns the description of a job for a terminal: what the job did and how it ended.
 // Empty lists are left out.
-func (r Report) listOverview() []output.Item {
+func (r Report) listOverview() []console.Item {
 	head := wire.JobHead{Ops: r.Ops, Summary: r.Summary}
-	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "action", Value: describeAction(head)}, {Key: "status", Value: r.Status}}
+	out := []console.Item{{Key: "Job ID", Value: r.ID}, {Key: "action", Value: describeAction(head)}, {Key: "status", Value: r.Status}}
 	if len(r.OpStatus) > 1 {
-		out = append(out, output.Item{Key: "status of each action", Value: strings.Join(r.OpStatus, ", ")})
+		out = append(out, console.Item{Key: "status of each action", Value: strings.Join(r.OpStatus, ", ")})
 	}
 	if r.Error != nil {
-		out = append(out, output.Item{Key: "error", Value: *r.Error})
+		out = append(out, console.Item{Key: "error", Value: *r.Error})
 	}
 
 	by := r.Actor
 	if r.Person != nil {
 		by = *r.Person + ", as " + r.Actor
 	}
-	out = append(out, output.Item{Key: "submitted", Value: output.FormatTimeOr(r.Received, "not known")},
-		output.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
+	out = append(out, console.Item{Key: "submitted", Value: console.FormatTimeOr(r.Received, "not known")},
+		console.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
 
 	switch {
 	case r.Start != nil && r.End != nil:
-		out = append(out, output.Item{Key: "ended", Value: fmt.Sprintf("%s, after %.2f seconds", output.FormatTime(*r.End), r.End.Sub(*r.Start).Seconds())})
+		out = append(out, console.Item{Key: "ended", Value: fmt.Sprintf("%s, after %.2f seconds", console.FormatTime(*r.End), r.End.Sub(*r.Start).Seconds())})
 	case r.End != nil:
-		out = append(out, output.Item{Key: "ended", Value: output.FormatTime(*r.End)})
+		out = append(out, console.Item{Key: "ended", Value: console.FormatTime(*r.End)})
 	case r.Start != nil:
-		out = append(out, output.Item{Key: "started", Value: output.FormatTime(*r.Start)})
+		out = append(out, console.Item{Key: "started", Value: console.FormatTime(*r.Start)})
 	}
 	if r.RequestID != "" {
-		out = append(out, output.Item{Key: "request", Value: r.RequestID})
+		out = append(out, console.Item{Key: "request", Value: r.RequestID})
 	}
 
 	var log []string
@@ -61,12 +61,12 @@ func (r Report) listOverview() []output.Item {
 		if f, ok := textform.ParseJobLine(l.Text); ok && f.Severity == finding.OK {
 			continue // this line is a finding, and findings are printed separately
 		}
-		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimLeft(output.TrimInfoLabel(l.Text), " -"))
+		log = append(log, console.FormatTime(l.Time)+" "+strings.TrimLeft(console.TrimInfoLabel(l.Text), " -"))
 	}
 
 	addList := func(key string, lines []string) {
 		if len(lines) > 0 {
-			out = append(out, output.Item{Key: key, Value: lines})
+			out = append(out, console.Item{Key: key, Value: lines})
 		}
 	}
 	addList("log", log)
@@ -79,7 +79,7 @@ func formatSubmission(j wire.JobHead) string {
 	if j.ReceivedTS == nil {
 		return "-"
 	}
-	return output.FormatTime(j.ReceivedTS.Time())
+	return console.FormatTime(j.ReceivedTS.Time())
 }
 
 func nameSubmitter(j wire.JobHead) string {

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewWatchCommand returns the command "gnt-job watch".
@@ -36,7 +36,7 @@ func NewWatchCommand(a *core.App) *cobra.Command {
 					return watchJob(cmd.Context(), a, id, followJSON(a, id))
 				}
 
-				s := output.NewScreen(a.Out)
+				s := console.NewScreen(a.Out)
 				if len(ids) > 1 {
 					s.PrintLine(fmt.Sprintf("Job %d:", id))
 				}

@@ -18,7 +18,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // LockFlags holds the flags of "gnt-cluster modify" for autolock. Autolock keeps the secrets on the
@@ -182,7 +182,7 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 		}
 	}
 
-	in, ok := a.OpenInput().(*keyboard.Keyboard)
+	in, ok := a.OpenInput().(*console.Keyboard)
 	if !ok {
 		return "", &core.ExitError{
 			Code: core.ExitDeclined,

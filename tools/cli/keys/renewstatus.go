@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/cli/jobs"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 var errNoRenewal = &core.ExitError{Code: core.ExitFailed, Text: "There is no renewal: none was started, or its job is deleted"}
@@ -53,14 +53,14 @@ func showRenewalStatus(ctx context.Context, a *core.App) error {
 		}{r, left})
 	}
 
-	output.WriteItems(a.Out, append(r.ListItems(a), listLaggingNodes(left)...))
+	console.WriteItems(a.Out, append(r.ListItems(a), listLaggingNodes(left)...))
 	r.PrintFindings(ctx, a, "")
 	return nil
 }
 
 // listLaggingNodes returns the output item that lists the nodes whose certificates or signing keys have
 // not been renewed yet.
-func listLaggingNodes(left wire.Renewals) []output.Item {
+func listLaggingNodes(left wire.Renewals) []console.Item {
 	var nodes []string
 	for _, n := range left.Behind {
 		what := []string{}
@@ -74,9 +74,9 @@ func listLaggingNodes(left wire.Renewals) []output.Item {
 	}
 
 	if len(nodes) == 0 {
-		return []output.Item{{Key: "Nodes still to be renewed", Value: "none"}}
+		return []console.Item{{Key: "Nodes still to be renewed", Value: "none"}}
 	}
-	return []output.Item{{Key: "Nodes still to be renewed", Value: nodes}}
+	return []console.Item{{Key: "Nodes still to be renewed", Value: nodes}}
 }
 
 // fetchRunningRenewal returns the newest job that renews keys, or an error if that job has already

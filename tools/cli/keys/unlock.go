@@ -17,7 +17,7 @@ import (
 	"rolekey/seal"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // NewUnlockCommand returns the command "gnt-cluster unlock".
@@ -107,7 +107,7 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 }
 
 func readLockKey(a *core.App) ([]byte, error) {
-	if in, ok := a.OpenInput().(*keyboard.Keyboard); ok {
+	if in, ok := a.OpenInput().(*console.Keyboard); ok {
 		return promptLockKey(func(text string) ([]byte, error) { return a.ReadHidden(in, text) })
 	}
 	key, err := usertext.ReadBytes("-", a.OpenInput(), MaxLockKey)

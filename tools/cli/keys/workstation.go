@@ -17,7 +17,7 @@ import (
 	"rolekey/seal"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // unlocker holds the options --identity and --as: the private key file and the administrator name with
@@ -87,7 +87,7 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 		said, err := visit(node)
 		if err != nil {
 			failed++
-			fmt.Fprintf(a.Err, "%s: %s\n", safetext.Line(node), output.EscapeBlock(err.Error()))
+			fmt.Fprintf(a.Err, "%s: %s\n", safetext.Line(node), console.EscapeBlock(err.Error()))
 			if strings.Contains(node, ",") {
 				fmt.Fprintln(a.Err, "hint: separate the names of nodes with spaces, not with commas")
 			}

@@ -22,7 +22,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewAddCommand returns the command "gnt-node add".
@@ -201,7 +201,7 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobresu
 		return nil
 	}
 	fmt.Fprintln(a.Out, r.Token)
-	a.PrintNote("This join token works once, and expires at %s.", output.FormatTime(r.Admission.Expires))
+	a.PrintNote("This join token works once, and expires at %s.", console.FormatTime(r.Admission.Expires))
 	a.PrintNote("Next, run this as root on %s and paste the token:  noded join -", req.Name)
 	if req.Readd {
 		a.PrintNote("If that machine still has its old identity, run  noded leave --yes  there first.")

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewAcceptHostKeysCommand returns the command "gnt-node accept-host-keys".
@@ -72,7 +72,7 @@ func decideHostKeys(a *core.App, cmd *cobra.Command, s core.Submission, node str
 func buildHostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
 	p := d.PendingHostKeys
 	var b strings.Builder
-	fmt.Fprintf(&b, "The sshd of node %s has had other host keys, or another port, since %s.\n", node, output.FormatTime(p.Since))
+	fmt.Fprintf(&b, "The sshd of node %s has had other host keys, or another port, since %s.\n", node, console.FormatTime(p.Since))
 	if p.Rejected {
 		b.WriteString("They have been rejected before.\n")
 	}
@@ -105,10 +105,10 @@ func pendingHostKeys(p *wire.PendingHostKeys) any {
 	if p.Rejected {
 		state = "rejected"
 	}
-	return []output.Item{
+	return []console.Item{
 		{Key: "host keys", Value: append([]string{}, p.HostKeys...)},
 		{Key: "ssh port", Value: p.SSHPort},
-		{Key: "since", Value: output.FormatTime(p.Since)},
+		{Key: "since", Value: console.FormatTime(p.Since)},
 		{Key: "state", Value: state},
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // maxConcurrentQueries limits how many nodes "gnt-node info" queries concurrently.
@@ -49,16 +49,16 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 			}
 
 			describe := nodeReport.listItems
-			if !verbose && output.IsTerminal(a.Out) {
+			if !verbose && console.IsTerminal(a.Out) {
 				describe = nodeReport.listOverview
 				defer a.PrintNote("Add --verbose for keys, leases and all other details.")
 			}
 
-			list := make([][]output.Item, len(reports))
+			list := make([][]console.Item, len(reports))
 			for i, r := range reports {
 				list[i] = describe(r)
 			}
-			output.WriteList(a.Out, list)
+			console.WriteList(a.Out, list)
 			return nil
 		},
 	})
@@ -102,40 +102,40 @@ type nodeState struct {
 
 // listItems returns the full description of a node. The first items have the same names and order as in
 // Ganeti's output.
-func (r nodeReport) listItems() []output.Item {
+func (r nodeReport) listItems() []console.Item {
 	n, d := r.Node, r.Details
-	out := []output.Item{
+	out := []console.Item{
 		{Key: "Node name", Value: string(n.Name)},
 		{Key: "primary ip", Value: n.PIP.String()},
 		{Key: "secondary ip", Value: n.SIP.String()},
-		{Key: "master candidate", Value: output.Switch(n.MasterCandidate)},
-		{Key: "drained", Value: output.Switch(n.Drained)},
-		{Key: "offline", Value: output.Switch(n.Offline)},
-		{Key: "master_capable", Value: output.Switch(n.MasterCapable)},
-		{Key: "vm_capable", Value: output.Switch(n.VMCapable)},
-		{Key: "node parameters", Value: []output.Item{{Key: "ssh_port", Value: n.Ports.SSH}}},
+		{Key: "master candidate", Value: console.Switch(n.MasterCandidate)},
+		{Key: "drained", Value: console.Switch(n.Drained)},
+		{Key: "offline", Value: console.Switch(n.Offline)},
+		{Key: "master_capable", Value: console.Switch(n.MasterCapable)},
+		{Key: "vm_capable", Value: console.Switch(n.VMCapable)},
+		{Key: "node parameters", Value: []console.Item{{Key: "ssh_port", Value: n.Ports.SSH}}},
 		{Key: "UUID", Value: n.UUID.String()},
 		{Key: "incarnation", Value: n.Incarnation},
 		{Key: "addresses", Value: formatAddressList(n.Addresses)},
 		{Key: "role", Value: n.RoleName.String()},
-		{Key: "voter", Value: output.Switch(n.Voter)},
-		{Key: "locked", Value: output.Switch(n.Locked)},
+		{Key: "voter", Value: console.Switch(n.Voter)},
+		{Key: "locked", Value: console.Switch(n.Locked)},
 		{Key: "tags", Value: append([]string{}, n.Tags...)},
 		{Key: "isolation", Value: describeIsolation(d)},
-		{Key: "was in a scope", Value: output.Switch(d.WasScoped)},
+		{Key: "was in a scope", Value: console.Switch(d.WasScoped)},
 		{Key: "ssh host keys", Value: append([]string{}, d.HostKeys...)},
 		{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)},
 		{Key: "root ssh keys", Value: append([]string{}, d.SSHKeys...)},
 		{Key: "certificates", Value: listCertificateItems(d.Certificates)},
 		{Key: "map confirmed", Value: formatMapVersion(n)},
 		{Key: "newest map", Value: fmt.Sprintf("%d.%d", d.HeadEpoch, d.HeadVersion)},
-		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
-		{Key: "rpc trust expires", Value: output.FormatTimeOr(d.RPCUntil, explainUnknown(d.EndUnknown))},
-		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, explainUnknown(d.EndUnknown))},
+		{Key: "last contact", Value: console.FormatTimeOr(d.LastContact, "none")},
+		{Key: "rpc trust expires", Value: console.FormatTimeOr(d.RPCUntil, explainUnknown(d.EndUnknown))},
+		{Key: "ssh trust expires", Value: console.FormatTimeOr(d.SSHUntil, explainUnknown(d.EndUnknown))},
 		{Key: "pending", Value: append([]string{}, d.Pending...)},
 	}
 
-	return append(out, output.Item{Key: "answer", Value: r.describeAnswer()})
+	return append(out, console.Item{Key: "answer", Value: r.describeAnswer()})
 }
 
 func explainUnknown(why string) string {
@@ -160,20 +160,20 @@ func formatAddressList(addrs []netip.Addr) []string {
 	return out
 }
 
-func listCertificateItems(certs []wire.NodeCertificate) []output.Item {
-	out := []output.Item{}
+func listCertificateItems(certs []wire.NodeCertificate) []console.Item {
+	out := []console.Item{}
 	for _, c := range certs {
 		pins := []string{}
 		for _, p := range c.Pins {
 			pins = append(pins, p.String())
 		}
 
-		out = append(out, output.Item{Key: c.Kind, Value: []output.Item{
+		out = append(out, console.Item{Key: c.Kind, Value: []console.Item{
 			{Key: "digest", Value: c.Digest.String()},
 			{Key: "key pins", Value: pins},
 			{Key: "name", Value: string(c.Name)},
-			{Key: "expires", Value: output.FormatTime(c.NotAfter)},
-			{Key: "renewed at", Value: output.FormatTime(c.RenewAt)},
+			{Key: "expires", Value: console.FormatTime(c.NotAfter)},
+			{Key: "renewed at", Value: console.FormatTime(c.RenewAt)},
 		}})
 	}
 	return out
@@ -190,11 +190,11 @@ func (r nodeReport) describeAnswer() any {
 		return r.Error
 	}
 
-	return []output.Item{
+	return []console.Item{
 		{Key: "software", Value: s.Software},
 		{Key: "map", Value: fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
-		{Key: "fresh", Value: output.Switch(s.Fresh)},
-		{Key: "root key on the node", Value: output.Switch(s.PrivateKey)},
+		{Key: "fresh", Value: console.Switch(s.Fresh)},
+		{Key: "root key on the node", Value: console.Switch(s.PrivateKey)},
 		{Key: "ssh account", Value: cmp.Or(s.SSHAccount, "not known")},
 		{Key: "authorized keys", Value: len(s.Authorized)},
 		{Key: "problems", Value: append([]string{}, s.Problems...)},

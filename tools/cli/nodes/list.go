@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // defaultJSONFields lists the fields that "gnt-node list --json" prints unless -o selects others. Later
@@ -55,7 +55,7 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 			}
 			nodes = query.Nodes.Select(nodes, filter)
 
-			if output.IsTerminal(a.Out) {
+			if console.IsTerminal(a.Out) {
 				l.Readable = map[string]func(wire.Node) string{"map_version": formatMapVersion}
 			}
 			defer noteUnhealthy(a, nodes)
@@ -146,7 +146,7 @@ func noteLocked(a *core.App, nodes []wire.Node) {
 
 // listOverview returns the short description of a node for a terminal. It begins with the node's
 // health, and leaves out details such as keys and digests.
-func (r nodeReport) listOverview() []output.Item {
+func (r nodeReport) listOverview() []console.Item {
 	n, d := r.Node, r.Details
 	var s nodeState
 	problems := slices.Clone(d.Pending)
@@ -161,23 +161,23 @@ func (r nodeReport) listOverview() []output.Item {
 		problems = append(problems, s.MasterAddress.Problem)
 	}
 
-	out := []output.Item{{Key: "Node name", Value: string(n.Name)}, {Key: "health", Value: cmp.Or(string(n.Health), "not known")}}
+	out := []console.Item{{Key: "Node name", Value: string(n.Name)}, {Key: "health", Value: cmp.Or(string(n.Health), "not known")}}
 	if len(problems) > 0 {
-		out = append(out, output.Item{Key: "needs attention", Value: problems})
+		out = append(out, console.Item{Key: "needs attention", Value: problems})
 	}
 	if d.PendingHostKeys != nil {
-		out = append(out, output.Item{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)})
+		out = append(out, console.Item{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)})
 	}
 	if s.SSHAccount != "" {
-		out = append(out, output.Item{Key: "ssh account", Value: s.SSHAccount})
+		out = append(out, console.Item{Key: "ssh account", Value: s.SSHAccount})
 	}
 
-	return append(out, []output.Item{
+	return append(out, []console.Item{
 		{Key: "role", Value: r.describeRole()},
 		{Key: "addresses", Value: strings.Join(formatAddressList(n.Addresses), ", ")},
 		{Key: "tags", Value: cmp.Or(strings.Join(n.Tags, ", "), "none")},
 		{Key: "isolation", Value: describeIsolation(d)},
-		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
+		{Key: "last contact", Value: console.FormatTimeOr(d.LastContact, "none")},
 		{Key: "map confirmed", Value: fmt.Sprintf("%s (newest: %d.%d)", formatMapVersion(n), d.HeadEpoch, d.HeadVersion)},
 		{Key: "software", Value: cmp.Or(s.Software, "not known")},
 		{Key: "certificates", Value: r.listRenewals()},
@@ -201,9 +201,9 @@ func (r nodeReport) describeRole() string {
 	return text
 }
 
-func (r nodeReport) listRenewals() (items []output.Item) {
+func (r nodeReport) listRenewals() (items []console.Item) {
 	for _, c := range r.Details.Certificates {
-		items = append(items, output.Item{Key: c.Kind, Value: "renewal due " + output.FormatTime(c.RenewAt)})
+		items = append(items, console.Item{Key: c.Kind, Value: "renewal due " + console.FormatTime(c.RenewAt)})
 	}
 	return items
 }

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ModifyReport is the JSON output of "gnt-node modify".
@@ -92,7 +92,7 @@ var (
 // wantsSentence reports whether to print the result as a sentence for a human reader: --json is not
 // set, and both output streams are terminals.
 func wantsSentence(a *core.App) bool {
-	return !a.AsJSON && a.IsInteractive() && output.IsTerminal(a.Out)
+	return !a.AsJSON && a.IsInteractive() && console.IsTerminal(a.Out)
 }
 
 // describeRoleChange sets the result in e to a sentence about the node's changed flags, such as
@@ -181,7 +181,7 @@ func noteSingleVoter(e *jobresult.Ending, m *wire.Map) {
 // fetchMap returns the newest candidate map, or nil after an error. The map is needed only for
 // messages, often after the change has been made, so an error must not fail the command.
 func fetchMap(ctx context.Context, a *core.App) *wire.Map {
-	ctx, cancel := output.WithPatience(ctx, time.Second)
+	ctx, cancel := console.WithPatience(ctx, time.Second)
 	defer cancel()
 	var m wire.Map
 	if a.Client.Get(ctx, "/2/map", &m) != nil {

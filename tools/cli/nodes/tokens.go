@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewTokensCommand returns the command "gnt-node tokens".
@@ -45,7 +45,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 
 func newListTokensCommand(a *core.App) *cobra.Command {
 	type r = wire.Admission
-	t := &output.Table[r]{Columns: []output.Column[r]{
+	t := &console.Table[r]{Columns: []console.Column[r]{
 		{Name: "id", Title: "ID", Value: func(r r) any { return r.ID }},
 		{Name: "name", Title: "Node", Value: func(r r) any { return r.Name }},
 		{Name: "state", Title: "State", Value: func(r r) any { return r.State }},

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/services"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewAdminCommand returns the "gnt-cluster admin" command.
@@ -137,7 +137,7 @@ func printCertified(a *core.App, got wire.AdministratorCert) error {
 			return fmt.Errorf("print certificate: %w", err)
 		}
 	}
-	a.PrintNote("%s may %s until %s. The second certificate is the cluster's CA.", got.Name, got.Permission, output.FormatTime(got.NotAfter))
+	a.PrintNote("%s may %s until %s. The second certificate is the cluster's CA.", got.Name, got.Permission, console.FormatTime(got.NotAfter))
 	return nil
 }
 

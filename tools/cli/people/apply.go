@@ -21,7 +21,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // maxTeamPlans is the maximum number of attempts to apply a team file. An attempt is repeated if
@@ -332,11 +332,11 @@ func printTeamChange(a *core.App, c wire.TeamChange, s core.Submission) {
 
 func describeNodeCounts(a *core.App, c wire.TeamChange) string {
 	n := c.Nodes
-	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) {
+	if c.Action == wire.TeamAdd && console.IsTerminal(a.Out) {
 		// Omit the number of gained nodes, since for a new person it equals the total.
 		n.Gained = 0
 	}
-	return output.AdaptPhrase(a.Out, formatNodeCounts(n))
+	return console.AdaptPhrase(a.Out, formatNodeCounts(n))
 }
 
 func formatNodeCounts(n wire.NodeCounts) string {

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // parseUntil parses the value of --until, which is either a time or a duration counted from now. The
@@ -27,7 +27,7 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 	case err != nil:
 		return nil, core.UsageErrorf("--until %.40q: %v, a duration such as 90d or 12h, or never", text, usertext.ErrTime)
 	case !t.After(now):
-		return nil, core.UsageErrorf("--until %s: %s is in the past", text, output.FormatTime(t))
+		return nil, core.UsageErrorf("--until %s: %s is in the past", text, console.FormatTime(t))
 	}
 
 	t = t.UTC().Truncate(time.Second)

@@ -19,7 +19,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // foundReport is the JSON output of "gnt-cluster admin found".
@@ -75,11 +75,11 @@ func printFound(a *core.App, r foundReport) {
 		return
 	}
 
-	var list [][]output.Item
+	var list [][]console.Item
 	for _, k := range r.Keys {
 		kind, _, _ := strings.Cut(k.Key, " ")
 		whose, disable := describeRevoked(k, r.FoundKeys)
-		items := []output.Item{
+		items := []console.Item{
 			{Key: "Key", Value: k.Fingerprint + " (" + kind + ")"},
 			{Key: "Comment", Value: core.OrNone(commentOf(k))},
 			{Key: "Whose", Value: cmp.Or(whose, describeOwner(k))},
@@ -90,11 +90,11 @@ func printFound(a *core.App, r foundReport) {
 			disable = "by its comment it is an emergency key, so first replace it; then: " + disable
 		}
 		if disable != "" {
-			items = append(items, output.Item{Key: "Disable", Value: disable})
+			items = append(items, console.Item{Key: "Disable", Value: disable})
 		}
 		list = append(list, items)
 	}
-	output.WriteList(a.Out, list)
+	console.WriteList(a.Out, list)
 
 	if r.Removed == nil {
 		a.PrintWarning("WARNING: The master runs a release that does not say which of these keys were revoked, so no command adds them.")
@@ -262,12 +262,12 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 		if p == nil || k.Administrator != "" || k.Node != "" || isEmergencyKey(k) {
 			return "", ""
 		}
-		whose = fmt.Sprintf("by its comment %s, who was REMOVED at %s; the cluster has no record of this key", p.Holder.Name, output.FormatTime(p.Time))
+		whose = fmt.Sprintf("by its comment %s, who was REMOVED at %s; the cluster has no record of this key", p.Holder.Name, console.FormatTime(p.Time))
 		return whose, "if it is that person's key, " + byHand
 	}
 
 	holder := k.Revoked.Holder
-	at := output.FormatTime(k.Revoked.Time)
+	at := console.FormatTime(k.Revoked.Time)
 	switch name := sanitizeName(holder.Name); {
 	case holder.Kind != remaining.Person:
 		return fmt.Sprintf("%s %s; the key was REVOKED at %s", holder.Kind, holder.Name, at), byHand

@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // MaxUsersFile limits the size of Ganeti's users file.
@@ -106,7 +106,7 @@ func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, 
 }
 
 func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]cluster.Secret, error) {
-	progress := output.NewScreen(a.Notes)
+	progress := console.NewScreen(a.Notes)
 	defer progress.ClearStatus()
 
 	hashes := make([]cluster.Secret, len(users))
@@ -163,7 +163,7 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	}
 
 	ctx = context.WithoutCancel(ctx)
-	progress := output.NewScreen(a.Notes)
+	progress := console.NewScreen(a.Notes)
 	for i, u := range users {
 		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
 		err := client.Retry(ctx, func(bool) error {

@@ -17,7 +17,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/services"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func newAdminListCommand(a *core.App) *cobra.Command {
@@ -84,9 +84,9 @@ func noteRecipients(a *core.App, list []wire.Person) {
 	}
 }
 
-func newAdminTable(a *core.App) *output.Table[wire.Person] {
+func newAdminTable(a *core.App) *console.Table[wire.Person] {
 	type admin = wire.Person
-	t := &output.Table[admin]{Columns: []output.Column[admin]{
+	t := &console.Table[admin]{Columns: []console.Column[admin]{
 		{Name: "name", Title: "Name", Value: func(d admin) any { return d.Name }},
 		{Name: "permission", Title: "Permission", Value: func(d admin) any { return d.Permission }, Text: func(d admin) string {
 			if d.Permission == nil {
@@ -132,9 +132,9 @@ func newAdminTable(a *core.App) *output.Table[wire.Person] {
 // formatAccessExpiry formats the time at which a person's access expires.
 func formatAccessExpiry(d wire.Person, now time.Time) string {
 	if d.Until != nil && !now.Before(*d.Until) {
-		return output.FormatTime(*d.Until) + " (expired)"
+		return console.FormatTime(*d.Until) + " (expired)"
 	}
-	return output.FormatTimeOr(d.Until, "never")
+	return console.FormatTimeOr(d.Until, "never")
 }
 
 func formatLoginOrigins(d wire.Person) string {
@@ -185,7 +185,7 @@ func newAdminShowCommand(a *core.App) *cobra.Command {
 			if a.AsJSON {
 				return a.PrintJSON(shownPerson{p, scope})
 			}
-			output.WriteItems(a.Out, listAdminItems(p, scope, a.Now()))
+			console.WriteItems(a.Out, listAdminItems(p, scope, a.Now()))
 			return nil
 		},
 	})
@@ -206,30 +206,30 @@ func fetchPerson(ctx context.Context, a *core.App, name string) (wire.Person, er
 	return list[i], nil
 }
 
-func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.Item {
+func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []console.Item {
 	keys := []string{}
 	for _, k := range d.SSH {
 		keys = append(keys, strings.TrimSpace(k.Fingerprint+" ("+strings.TrimSuffix(k.Type+", "+k.KeyOptions.String(), ", ")+") "+safetext.Line(k.Comment)))
 	}
 
-	out := []output.Item{{Key: "Administrator", Value: d.Name}, {Key: "Access expires", Value: formatAccessExpiry(d, now)}, {Key: "SSH keys", Value: keys}}
+	out := []console.Item{{Key: "Administrator", Value: d.Name}, {Key: "Access expires", Value: formatAccessExpiry(d, now)}, {Key: "SSH keys", Value: keys}}
 	if len(keys) > 0 {
-		out = append(out, output.Item{Key: "May log in from", Value: formatLoginOrigins(d)})
+		out = append(out, console.Item{Key: "May log in from", Value: formatLoginOrigins(d)})
 	}
 	out = append(out, listScopeItems(d, scope)...)
 	if len(d.Suspended) > 0 {
-		out = append(out, output.Item{Key: "Suspended", Value: d.Suspended})
+		out = append(out, console.Item{Key: "Suspended", Value: d.Suspended})
 	}
 
-	certificate := output.Item{Key: "Certificate", Value: "none"}
+	certificate := console.Item{Key: "Certificate", Value: "none"}
 	if d.Digest != nil {
-		certificate.Value = []output.Item{
+		certificate.Value = []console.Item{
 			{Key: "permission", Value: *d.Permission},
-			{Key: "expires", Value: output.FormatTimeOr(d.NotAfter, "-")},
+			{Key: "expires", Value: console.FormatTimeOr(d.NotAfter, "-")},
 			{Key: "digest", Value: d.Digest},
 		}
 	}
 
 	out = append(append(out, certificate), services.ListGrantItems(d.Grants)...)
-	return append(out, output.Item{Key: "Recipient key", Value: formatRecipient(d.Recipient)}, output.Item{Key: "Changed", Value: output.FormatTime(d.Changed)})
+	return append(out, console.Item{Key: "Recipient key", Value: formatRecipient(d.Recipient)}, console.Item{Key: "Changed", Value: console.FormatTime(d.Changed)})
 }

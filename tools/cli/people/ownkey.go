@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // ownKeyTimeout is the timeout for looking up who owns the SSH key that the caller logged in with. It
@@ -32,7 +32,7 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s core.Submission, revokes k
 		return false
 	}
 
-	ctx, cancel := output.WithPatience(ctx, ownKeyTimeout)
+	ctx, cancel := console.WithPatience(ctx, ownKeyTimeout)
 	defer cancel()
 
 	var people []wire.Person

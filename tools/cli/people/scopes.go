@@ -13,13 +13,13 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // listRootAccess prints who is root on a node according to the newest map. A node with an older map may
 // accept other people. So the command exits with ExitPending unless the node is known to enforce the
 // newest map.
-func listRootAccess(ctx context.Context, a *core.App, node string, format output.Format) error {
+func listRootAccess(ctx context.Context, a *core.App, node string, format console.Format) error {
 	if node == "" {
 		return core.UsageErrorf("--node: the name is empty")
 	}
@@ -49,7 +49,7 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 	return a.End(ctx, e)
 }
 
-func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) error {
+func printRootAccess(a *core.App, got wire.RootAccess, format console.Format) error {
 	if err := core.PrintTable(a, newRootTable(format), got.Entries); err != nil {
 		return err
 	}
@@ -67,9 +67,9 @@ func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) err
 	return nil
 }
 
-func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
+func newRootTable(format console.Format) *console.Table[wire.RootEntry] {
 	type entry = wire.RootEntry
-	t := &output.Table[entry]{Format: format, Columns: []output.Column[entry]{
+	t := &console.Table[entry]{Format: format, Columns: []console.Column[entry]{
 		{Name: "name", Title: "Name", Value: func(e entry) any { return e.Name }},
 		{Name: "kind", Title: "Kind", Value: func(e entry) any { return e.Kind }},
 		{Name: "root", Title: "Root", Value: func(e entry) any { return e.Root }},
@@ -78,7 +78,7 @@ func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
 		{Name: "from", Title: "From", Value: func(e entry) any { return append([]string{}, e.From...) }, Text: formatRootOrigins},
 		{
 			Name: "until", Title: "Until", Value: func(e entry) any { return e.Until },
-			Text: func(e entry) string { return output.FormatTimeOr(e.Until, "never") },
+			Text: func(e entry) string { return console.FormatTimeOr(e.Until, "never") },
 		},
 		{Name: "detail", Title: "Why", Value: func(e entry) any { return e.Detail }},
 	}}
@@ -127,12 +127,12 @@ func fetchScope(ctx context.Context, a *core.App, p wire.Person) (*wire.Scope, e
 }
 
 // listScopeItems describes on which nodes a person is root. scope may be nil.
-func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
+func listScopeItems(p wire.Person, scope *wire.Scope) []console.Item {
 	switch {
 	case scope == nil && (len(p.SSH) == 0 || p.NodeCount == nil):
 		return nil
 	case scope == nil:
-		return []output.Item{{Key: "Scope", Value: state.ScopeAll}, {Key: "Nodes", Value: *p.NodeCount}}
+		return []console.Item{{Key: "Scope", Value: state.ScopeAll}, {Key: "Nodes", Value: *p.NodeCount}}
 	}
 
 	nodes, excluded := []string{}, []string{}
@@ -143,7 +143,7 @@ func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
 		excluded = append(excluded, string(n.Node)+" ("+n.Detail+"); if the access is intended: "+n.Remedy)
 	}
 
-	return []output.Item{
+	return []console.Item{
 		{Key: "Scope", Value: formatScope(p)},
 		{Key: "Nodes", Value: scope.NodeCount},
 		{Key: "Root on", Value: nodes},

@@ -7,7 +7,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewSessionsCommand returns the "gnt-cluster sessions" command.
@@ -38,10 +38,10 @@ func printSessions(a *core.App, list wire.Sessions) error {
 	for _, s := range list.Sessions {
 		lines = append(lines, []string{
 			string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.DescribeOrigin(),
-			output.FormatTime(s.Since), output.FormatValue(s.PID),
+			console.FormatTime(s.Since), console.FormatValue(s.PID),
 		})
 	}
-	return output.WriteLines(a.Out, lines, "")
+	return console.WriteLines(a.Out, lines, "")
 }
 
 // listMissingSessions returns a finding for each node whose SSH connections may be missing from the

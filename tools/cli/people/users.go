@@ -19,8 +19,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/keyboard"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // MaxPasswordFile limits the size of a file with a password.
@@ -195,7 +194,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 		return obtainPassword(a, file)
 	}
 
-	in, ok := a.OpenInput().(*keyboard.Keyboard)
+	in, ok := a.OpenInput().(*console.Keyboard)
 	if !ok {
 		return nil, core.UsageErrorf("standard input is not a terminal, " +
 			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")
@@ -302,7 +301,7 @@ func previewUserRemoval(ctx context.Context, a *core.App, name string) error {
 }
 
 func newRAPIUserListCommand(a *core.App) *cobra.Command {
-	t := &output.Table[wire.User]{Columns: []output.Column[wire.User]{
+	t := &console.Table[wire.User]{Columns: []console.Column[wire.User]{
 		{Name: "name", Title: "Name", Value: func(u wire.User) any { return u.Name }},
 		{Name: "permission", Title: "Permission", Value: func(u wire.User) any { return u.Permission }},
 		{Name: "changed", Title: "Changed", Value: func(u wire.User) any { return u.Changed }},

@@ -23,7 +23,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewBackupCommand returns the "gnt-cluster backup" command.
@@ -162,7 +162,7 @@ const recordBackupTimeout = 2 * time.Second
 // recordBackup notifies masterd that the backup has been stored, so that "gnt-cluster status" can show
 // it. A failure causes only a warning, since the backup itself is still valid.
 func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
-	ctx, cancel := output.WithPatience(ctx, recordBackupTimeout)
+	ctx, cancel := console.WithPatience(ctx, recordBackupTimeout)
 	defer cancel()
 	if err := askMasterd(ctx, a, readiness.NotePath, note, &struct{}{}); err != nil {
 		a.PrintWarning("The backup is complete, but gnt-cluster status may not show it: %v", cmp.Or(context.Cause(ctx), err))
@@ -262,14 +262,14 @@ func verifyBackup(ctx context.Context, a *core.App, path string, f core.KeyFlags
 	if a.AsJSON {
 		return a.PrintJSON(b.Header)
 	}
-	output.WriteItems(a.Out, listBackupItems(b.Header))
+	console.WriteItems(a.Out, listBackupItems(b.Header))
 	return nil
 }
 
-func listBackupItems(h backup.Header) []output.Item {
-	return []output.Item{
+func listBackupItems(h backup.Header) []console.Item {
+	return []console.Item{
 		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", h.Name, h.Cluster)},
-		{Key: "Made", Value: fmt.Sprintf("%s on %s, by release %s", output.FormatTime(h.Created), h.Node, h.Software)},
+		{Key: "Made", Value: fmt.Sprintf("%s on %s, by release %s", console.FormatTime(h.Created), h.Node, h.Software)},
 		{Key: "Map", Value: fmt.Sprintf("version %s", h.Version)},
 		{Key: "Hash", Value: h.Hash.String()},
 		{Key: "Raft", Value: fmt.Sprintf("index %d, term %d", h.Index, h.Term)},

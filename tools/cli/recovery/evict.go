@@ -13,7 +13,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewEvictCommand returns the "gnt-cluster evict" command.
@@ -94,7 +94,7 @@ func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
-	output.WriteItems(a.Out, r.listItems())
+	console.WriteItems(a.Out, r.listItems())
 	r.printAdvice(a)
 	return nil
 }
@@ -122,7 +122,7 @@ func listEvicted(ctx context.Context, a *core.App) error {
 	}
 
 	reports := []EvictReport{}
-	lists := [][]output.Item{}
+	lists := [][]console.Item{}
 	for _, e := range r.Evicted {
 		report := buildEvictReport(ctx, a, e)
 		reports = append(reports, report)
@@ -132,7 +132,7 @@ func listEvicted(ctx context.Context, a *core.App) error {
 	if a.AsJSON {
 		return a.PrintJSON(reports)
 	}
-	output.WriteList(a.Out, lists)
+	console.WriteList(a.Out, lists)
 	if len(lists) == 0 {
 		a.PrintNote("This node has evicted no other node.")
 	}
@@ -172,12 +172,12 @@ func buildEvictReport(ctx context.Context, a *core.App, e rpc.Eviction) EvictRep
 	return r
 }
 
-func (r *EvictReport) listItems() []output.Item {
+func (r *EvictReport) listItems() []console.Item {
 	here := "no"
 	if r.Evicted {
 		here = "yes"
 	}
-	list := []output.Item{{Key: "Node", Value: string(r.Node)}, {Key: "Evicted on this node", Value: here}}
+	list := []console.Item{{Key: "Node", Value: string(r.Node)}, {Key: "Evicted on this node", Value: here}}
 	if r.Needed == 0 {
 		return list
 	}
@@ -188,7 +188,7 @@ func (r *EvictReport) listItems() []output.Item {
 			by = append(by, string(v.Name))
 		}
 	}
-	return append(list, output.Item{Key: "Evicted by voters", Value: by}, output.Item{Key: "Needed to depose it", Value: r.Needed})
+	return append(list, console.Item{Key: "Evicted by voters", Value: by}, console.Item{Key: "Needed to depose it", Value: r.Needed})
 }
 
 // printAdvice tells the user what remains to be done.

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewFailoverCommand returns the "gnt-cluster master-failover" command.
@@ -73,7 +73,7 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
-	output.WriteItems(a.Out, []output.Item{
+	console.WriteItems(a.Out, []console.Item{
 		{Key: "Master", Value: string(r.Master)},
 		{Key: "Previous master", Value: string(r.Previous)},
 		{Key: "Map", Value: r.Version.String()},

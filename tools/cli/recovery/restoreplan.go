@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // printRestore prints what the restore will do. It prints the plan with printf, and warnings to
@@ -20,7 +20,7 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	r := plan.Restore
 	warnOfUnconfirmedMap(a, h, plan)
 	printf("Backup of cluster %s, made %s ago: %s on %s, map %s",
-		h.Name, a.Now().Sub(h.Created).Round(time.Minute), output.FormatTime(h.Created), h.Node, h.Version)
+		h.Name, a.Now().Sub(h.Created).Round(time.Minute), console.FormatTime(h.Created), h.Node, h.Version)
 	printAnswers(printf, plan)
 	printf("Confirmed by: %s", cmp.Or(strings.Join(core.ToStrings(r.Confirmed), ", "), "no node"))
 
@@ -66,7 +66,7 @@ func warnOfUnconfirmedMap(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 		exception = ", except those in the given maps, which may be outdated or forged"
 	}
 	a.PrintWarning("WARNING: No node has confirmed map %s. Removals of people and nodes since the backup of %s are undone%s.",
-		plan.From, output.FormatTime(h.Created), exception)
+		plan.From, console.FormatTime(h.Created), exception)
 
 	if isHeld := slices.ContainsFunc(plan.Nodes, func(n rpc.RecoverNode) bool { return n.Version == plan.From }); !isHeld {
 		a.PrintWarning("If any node has survived, even one that joined later, start it and give a copy of its /var/lib/rolekey/map with --maps.")

@@ -16,8 +16,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/keyboard"
 )
 
 // exampleGrants is the commented template that "grants edit" opens if the cluster has no grant
@@ -204,7 +204,7 @@ var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 // because, by convention, $VISUAL and $EDITOR may contain options.
 func runEditor(ctx context.Context, a *core.App, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
-	if _, typed := a.OpenInput().(*keyboard.Keyboard); a.In == nil && !typed && editor == "" {
+	if _, typed := a.OpenInput().(*console.Keyboard); a.In == nil && !typed && editor == "" {
 		return core.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
 

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func newFetchCommand(a *core.App) *cobra.Command {
@@ -88,7 +88,7 @@ func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	if a.AsJSON {
 		return a.PrintJSON(out)
 	}
-	a.PrintNote("The certificate for %s is in %s, and expires at %s.", out.Subject, dir, output.FormatTime(out.NotAfter))
+	a.PrintNote("The certificate for %s is in %s, and expires at %s.", out.Subject, dir, console.FormatTime(out.NotAfter))
 	return nil
 }
 
@@ -148,6 +148,6 @@ func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCre
 	if !isTransient(err) || errors.Is(err, context.Canceled) {
 		return nil, err
 	}
-	a.PrintWarning("WARNING: Using the stored certificate, which expires at %s: %v", output.FormatTime(stored.cert.NotAfter), err)
+	a.PrintWarning("WARNING: Using the stored certificate, which expires at %s: %v", console.FormatTime(stored.cert.NotAfter), err)
 	return stored, nil
 }

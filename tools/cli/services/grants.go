@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // NewGrantsCommand returns the "gnt-cluster grants" command.
@@ -84,7 +84,7 @@ func readGrants(a *core.App, path string) (string, error) {
 	return string(text), nil
 }
 
-func putGrants(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
+func putGrants(ctx context.Context, a *core.App, s core.Submission, t *console.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
 	var plan wire.GrantsPlan
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
@@ -100,7 +100,7 @@ type GrantsChanged struct {
 
 // followGrants prints how a change of grants affects the nodes, and waits until the nodes have received
 // the change.
-func followGrants(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
+func followGrants(ctx context.Context, a *core.App, s core.Submission, t *console.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
 	if !a.AsJSON {
 		if err := printPlan(a, t, plan); err != nil {
 			return err
@@ -149,9 +149,9 @@ func describeMissingJob() finding.Finding {
 }
 
 // newPlanTable returns the table that shows how a change of grants affects each node.
-func newPlanTable() *output.Table[wire.GrantsNodePlan] {
+func newPlanTable() *console.Table[wire.GrantsNodePlan] {
 	type r = wire.GrantsNodePlan
-	t := &output.Table[r]{Columns: []output.Column[r]{
+	t := &console.Table[r]{Columns: []console.Column[r]{
 		{Name: "node", Title: "Node", Value: func(r r) any { return r.Node }},
 		{Name: "changes", Title: "Changes", Value: func(r r) any { return formatChanges(r) }},
 		{Name: "added", Title: "Added", Value: func(r r) any { return r.Added }},
@@ -165,7 +165,7 @@ func newPlanTable() *output.Table[wire.GrantsNodePlan] {
 
 // addPlanFlags adds the output flags of table t to a command that changes grants. The command then
 // rejects unknown column names before it changes anything.
-func addPlanFlags(cmd *cobra.Command, t *output.Table[wire.GrantsNodePlan]) {
+func addPlanFlags(cmd *cobra.Command, t *console.Table[wire.GrantsNodePlan]) {
 	t.AddFlags(cmd)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		_, err := t.SelectColumns(false)
@@ -174,7 +174,7 @@ func addPlanFlags(cmd *cobra.Command, t *output.Table[wire.GrantsNodePlan]) {
 }
 
 // printPlan prints what changes on each node, and then the warnings.
-func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsPlan) error {
+func printPlan(a *core.App, t *console.Table[wire.GrantsNodePlan], p wire.GrantsPlan) error {
 	var err error
 	if len(p.Nodes) > 0 {
 		err = core.PrintTable(a, t, p.Nodes)

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/console"
 )
 
 // maxValueInput is the size of the largest input that can still fit into grants.MaxValue bytes after
@@ -30,7 +30,7 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 	}
 
 	in := a.OpenInput()
-	if f, ok := in.(*keyboard.Keyboard); ok && path == "-" && k.word == secretValue.word {
+	if f, ok := in.(*console.Keyboard); ok && path == "-" && k.word == secretValue.word {
 		return promptSecret(a, f, args[0])
 	}
 
@@ -111,7 +111,7 @@ func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 // maxTyped is the length at which a terminal truncates an input line; see termios(3).
 const maxTyped = 4095
 
-func promptSecret(a *core.App, in *keyboard.Keyboard, name string) ([]byte, error) {
+func promptSecret(a *core.App, in *console.Keyboard, name string) ([]byte, error) {
 	value, err := a.ReadHidden(in, "Secret "+name+": ")
 	switch {
 	case err != nil:

@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // heldCount summarizes the certificates that a person holds for one grant.
@@ -77,21 +77,21 @@ func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 }
 
 // ListGrantItems returns the part of gnt-cluster admin show that is about grants.
-func ListGrantItems(held []wire.PersonGrant) []output.Item {
-	var lines []output.Item
+func ListGrantItems(held []wire.PersonGrant) []console.Item {
+	var lines []console.Item
 	for _, p := range held {
 		n := countHeld(p)
 		texts := append([]string{fmt.Sprintf("%d valid certificate(s)", n.valid)}, n.listCaveats(p)...)
 		if n.lastExpiry != nil {
-			texts = append(texts, "the last one expires at "+output.FormatTime(*n.lastExpiry))
+			texts = append(texts, "the last one expires at "+console.FormatTime(*n.lastExpiry))
 		}
-		lines = append(lines, output.Item{Key: p.Grant, Value: strings.Join(texts, "; ")})
+		lines = append(lines, console.Item{Key: p.Grant, Value: strings.Join(texts, "; ")})
 	}
 
 	if len(lines) == 0 {
 		return nil
 	}
-	return []output.Item{{Key: "Grants", Value: lines}}
+	return []console.Item{{Key: "Grants", Value: lines}}
 }
 
 // AwaitRevoked reports the result of a command that has issued an administrator's certificate. Such a

@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // maxListedServices is the maximum number of services that "grants status" lists as holding up one CA
@@ -35,7 +35,7 @@ func printAuthorities(a *core.App, list []wire.AuthorityStatus) {
 func printRotation(a *core.App, r grants.Rotation) {
 	awaited := r.Awaited
 	r.Awaited = nil
-	a.PrintWarning("Since %s, %s.", output.FormatTime(r.Since), r.DescribeWait())
+	a.PrintWarning("Since %s, %s.", console.FormatTime(r.Since), r.DescribeWait())
 
 	for _, service := range awaited[:min(len(awaited), maxListedServices)] {
 		a.PrintWarning("  awaited: %s", service.String())

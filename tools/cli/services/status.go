@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 func newGrantsStatusCommand(a *core.App) *cobra.Command {
@@ -58,9 +58,9 @@ type grantRow struct {
 	problem             string
 }
 
-func newGrantTable() *output.Table[grantRow] {
+func newGrantTable() *console.Table[grantRow] {
 	type r = grantRow
-	t := &output.Table[r]{Columns: []output.Column[r]{
+	t := &console.Table[r]{Columns: []console.Column[r]{
 		{Name: "node", Title: "Node", Value: func(r r) any { return r.node }},
 		{Name: "grant", Title: "Grant", Value: func(r r) any { return r.grant }},
 		{Name: "status", Title: "Status", Value: func(r r) any { return r.status }},
@@ -71,7 +71,7 @@ func newGrantTable() *output.Table[grantRow] {
 	return t
 }
 
-func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStatus) error {
+func printGrantsStatus(a *core.App, t *console.Table[grantRow], s wire.GrantsStatus) error {
 	if a.AsJSON {
 		return a.PrintJSON(s)
 	}
@@ -92,7 +92,7 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	}
 
 	for _, row := range listPersonRows(s.People) {
-		row.problem = output.AdaptPhrase(a.Out, row.problem)
+		row.problem = console.AdaptPhrase(a.Out, row.problem)
 		rows = append(rows, row)
 	}
 
@@ -162,7 +162,7 @@ func chooseStatus(g wire.GrantState) string {
 // describeUnit returns the status and the reason to display for a systemd unit that has not yet loaded
 // its grant's files.
 func describeUnit(r wire.GrantReload) (status, problem string) {
-	since := " since " + output.FormatTime(r.Since) + ": " + r.Problem
+	since := " since " + console.FormatTime(r.Since) + ": " + r.Problem
 	switch {
 	case r.Manual:
 		return "manual", r.Problem

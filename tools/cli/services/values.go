@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // valueKind describes one of the two kinds of stored values that grants deliver to nodes: secrets and
@@ -100,7 +100,7 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 	return cmd
 }
 
-func changeValue(ctx context.Context, a *core.App, s core.Submission, t *output.Table[wire.GrantsNodePlan], verb, path string, body any) error {
+func changeValue(ctx context.Context, a *core.App, s core.Submission, t *console.Table[wire.GrantsNodePlan], verb, path string, body any) error {
 	if s.DryRun {
 		path = core.AppendQuery(path, "dry-run=1")
 	}
@@ -144,7 +144,7 @@ func completeValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 }
 
 func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
-	t := &output.Table[wire.GrantValue]{Columns: []output.Column[wire.GrantValue]{
+	t := &console.Table[wire.GrantValue]{Columns: []console.Column[wire.GrantValue]{
 		{Name: "name", Title: "Name", Value: func(v wire.GrantValue) any { return v.Name }},
 		{
 			Name: "size", Title: "Bytes", Value: func(v wire.GrantValue) any { return v.Size },
@@ -152,7 +152,7 @@ func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
 		},
 		{
 			Name: "changed", Title: "Changed", Value: func(v wire.GrantValue) any { return v.Changed },
-			Text: func(v wire.GrantValue) string { return output.FormatTime(v.Changed) },
+			Text: func(v wire.GrantValue) string { return console.FormatTime(v.Changed) },
 		},
 		{Name: "used_by", Title: "UsedBy", Value: func(v wire.GrantValue) any { return v.UsedBy }, Text: func(v wire.GrantValue) string {
 			if len(v.UsedBy) == 0 {

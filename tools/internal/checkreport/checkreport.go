@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // Call makes one call on noded's socket.
@@ -59,7 +59,7 @@ func PrintFindings(w io.Writer, list finding.List) {
 		if i+1 < len(list) && slices.Equal(list[i+1].Remedies, f.Remedies) {
 			f.Remedies = nil
 		}
-		fmt.Fprintln(w, output.AdaptProse(w, strings.Join(finding.Reader{}.FormatLines(f), "\n")))
+		fmt.Fprintln(w, console.AdaptProse(w, strings.Join(finding.Reader{}.FormatLines(f), "\n")))
 	}
 }
 

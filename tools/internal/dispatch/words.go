@@ -12,9 +12,9 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/ganeti/command"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/suggest"
 )
 
 // runWord runs the program selected by the first argument, as in "rolekey node list", and returns its
@@ -158,5 +158,5 @@ func refuseWords(root *cobra.Command, words []string) error {
 	if len(like) == 0 {
 		return help.RefuseCommand(root, words)
 	}
-	return fmt.Errorf("unknown command %q%s", words[0], suggest.FormatQuestion(like))
+	return fmt.Errorf("unknown command %q%s", words[0], console.FormatQuestion(like))
 }

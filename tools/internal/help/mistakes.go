@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rolekey/tools/internal/suggest"
+	"rolekey/tools/console"
 )
 
 // commandSynonyms lists sets of command names that mean the same thing in other programs. It is used to
@@ -58,7 +58,7 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 		// likely means "verify" than "admin check".
 		return slices.Concat(synonyms, longer, deeper)
 	}
-	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
+	return pickFirst(slices.Concat(longer, deeper), synonyms, console.FindNearest(typed, names))
 }
 
 func areSynonyms(a, b string) bool {
@@ -80,7 +80,7 @@ func pickFirst(lists ...[]string) []string {
 // RefuseCommand returns the "unknown command" error, with suggestions, for a command line in which
 // words[0] is not a subcommand of parent.
 func RefuseCommand(parent *cobra.Command, words []string) error {
-	advice := suggest.FormatQuestion(SuggestCommands(parent, words[0]))
+	advice := console.FormatQuestion(SuggestCommands(parent, words[0]))
 	if slices.Contains([]string{"audit", "log", "logs", "history"}, words[0]) {
 		advice = "; gnt-cluster audit shows who logged in and who changed what, and gnt-job list shows recent jobs"
 	}
@@ -105,7 +105,7 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 		}
 	}
 
-	return fmt.Errorf("%w%s\nSee '%s --help'", err, suggest.FormatQuestion(like), cmd.CommandPath())
+	return fmt.Errorf("%w%s\nSee '%s --help'", err, console.FormatQuestion(like), cmd.CommandPath())
 }
 
 func suggestOptions(cmd *cobra.Command, typed string) []string {
@@ -123,5 +123,5 @@ func suggestOptions(cmd *cobra.Command, typed string) []string {
 	if ours := optionSynonyms[typed]; slices.Contains(names, ours) {
 		return []string{ours}
 	}
-	return pickFirst(longer, suggest.FindNearest(typed, names))
+	return pickFirst(longer, console.FindNearest(typed, names))
 }

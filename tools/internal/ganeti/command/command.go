@@ -24,8 +24,8 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
 )
 
@@ -46,7 +46,7 @@ var subcommands []func(*app) *cobra.Command
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), args, keyboard.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), args, console.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
 }
 
 // Run runs "rolekey ganeti ARGS" and returns its exit code.

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/output"
+	"rolekey/tools/console"
 )
 
 // The print functions below keep line breaks only in the format string. Line breaks in the arguments
@@ -30,7 +30,7 @@ func printLine(w io.Writer, format string, args []any) {
 // printFindings prints list to w, merging findings that have the same cause.
 func printFindings(w io.Writer, reader finding.Reader, list finding.List) {
 	for _, f := range list.GroupByCause() {
-		fmt.Fprintln(w, output.AdaptProse(w, strings.Join(reader.FormatLines(f), "\n")))
+		fmt.Fprintln(w, console.AdaptProse(w, strings.Join(reader.FormatLines(f), "\n")))
 	}
 }
 
@@ -41,7 +41,7 @@ func (a *app) addJSONFlag(cmd *cobra.Command) {
 
 // printJSON prints a value as indented JSON.
 func (a *app) printJSON(v any) error {
-	if err := output.WriteJSON(a.out, v); err != nil {
+	if err := console.WriteJSON(a.out, v); err != nil {
 		return fmt.Errorf("print JSON: %w", err)
 	}
 	return nil

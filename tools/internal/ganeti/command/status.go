@@ -13,11 +13,11 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
-	"rolekey/tools/internal/output"
 )
 
 func init() { subcommands = append(subcommands, (*app).newStatusCommand) }
@@ -149,7 +149,7 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 
 func (a *app) printRoles(r statusReport) {
 	a.printData("")
-	output.WriteItems(a.out, []output.Item{
+	console.WriteItems(a.out, []console.Item{
 		{Key: "Mode", Value: string(r.Mode)},
 		{Key: "Ganeti's master", Value: cmp.Or(string(r.GanetiMaster), "unknown")},
 		{Key: "Rolekey's master", Value: string(r.RolekeyMaster)},

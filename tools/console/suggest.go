@@ -1,5 +1,6 @@
 // Package suggest finds the word that a user has probably meant.
-package suggest
+
+package console
 
 import "strings"
 

@@ -1,12 +1,10 @@
-package output
+package console
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"rolekey/tools/internal/suggest"
 )
 
 // Format holds the output options that all list commands share.
@@ -68,9 +66,9 @@ func CompleteFields(names []string, typed string) []string {
 func SuggestField(typed string, known []string) string {
 	switch strings.ToLower(typed) {
 	case "json", "yaml":
-		return suggest.FormatQuestion([]string{"--json"})
+		return FormatQuestion([]string{"--json"})
 	case "csv", "tsv":
-		return suggest.FormatQuestion([]string{"--separator"})
+		return FormatQuestion([]string{"--separator"})
 	}
-	return suggest.FormatQuestion(suggest.FindNearest(typed, known))
+	return FormatQuestion(FindNearest(typed, known))
 }

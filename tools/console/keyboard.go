@@ -1,6 +1,7 @@
 // Package keyboard provides interruptible reads from a terminal. Without it, a program that handles
 // SIGINT would keep waiting at a prompt after the user presses Ctrl-C.
-package keyboard
+
+package console
 
 import (
 	"context"

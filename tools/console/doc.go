@@ -1,4 +1,4 @@
-// Package output formats what commands print: tables, Ganeti's indented descriptions, JSON,
+// Package console formats what commands print: tables, Ganeti's indented descriptions, JSON,
 // and a status line on terminals. It escapes control characters, because values may come from
 // other nodes.
-package output
+package console
