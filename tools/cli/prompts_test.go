@@ -19,7 +19,7 @@ import (
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // asGntNode is the first argument with which the test program acts as gnt-node.

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/masterd/state"
 	"rolekey/tools/cli/clitest"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 func writeTemp(t *testing.T, parts ...[]byte) string {

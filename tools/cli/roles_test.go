@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // TestPromoteAndDemote: the short forms ask for the same as gnt-node modify, for every node.

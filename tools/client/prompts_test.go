@@ -19,7 +19,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/rapitest"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // fakeSSH makes script the program ssh.

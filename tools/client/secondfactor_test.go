@@ -16,7 +16,7 @@ import (
 
 	"rolekey/internal/task"
 	"rolekey/internal/testing/suite"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // serveSecondFactor runs an SSH server for one login, and returns its port. The server sends the

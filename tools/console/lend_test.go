@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/slack"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 func TestLentTerminalHasNoStatusLine(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 const utcSample = "2027-01-25T19:41:49Z"

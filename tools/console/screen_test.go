@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 func TestScreen(t *testing.T) {

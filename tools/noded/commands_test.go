@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // serveMember answers like the noded of a member. A candidate leaves only if the request insists.

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 func TestErrorOnTerminalAndInPipe(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/termtest"
+	"rolekey/tools/console/termtest"
 )
 
 // TestFollowOnATerminal: the progress is one updated line. Log lines and the result stay.
