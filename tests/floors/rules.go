@@ -117,7 +117,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "Ganeti",
-			packages: []string{"tools/internal/ganeti/..."},
+			packages: []string{"tools/ganeti/..."},
 			why:      "the work beside Ganeti can be tested without a command line",
 		},
 		{

@@ -16,7 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // SSHLease is the value of --ssh-lease that a full adoption sets. It limits how long Ganeti's SSH

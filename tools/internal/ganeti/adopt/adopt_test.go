@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // explainNoPersonKey returns the Problem to report when no emergency SSH key gives access to all nodes.

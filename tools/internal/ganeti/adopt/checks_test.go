@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Rolekey's ssh_config drop-in sets IdentityFile, which stops ssh from offering Ganeti's key by

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const sshLeaseOption = "--ssh-lease=30d"

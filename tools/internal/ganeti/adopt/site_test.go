@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
 

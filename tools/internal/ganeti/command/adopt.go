@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/adopt"
 	"rolekey/tools/internal/ganeti/host"
 )

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/release"
 	"rolekey/tools/internal/ganeti/rolesync"

@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"

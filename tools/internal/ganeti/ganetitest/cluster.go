@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // ErrInjected is returned by the calls that FailFrom makes fail.

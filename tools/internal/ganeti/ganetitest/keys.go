@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // MakeKey returns a public key as "TYPE BASE64". Equal seeds give equal keys.

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // SiteFile is an additional authorized keys file that sshd reads, but from which Rolekey never removes

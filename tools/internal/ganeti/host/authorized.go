@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const (

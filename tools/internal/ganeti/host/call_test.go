@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // listIdentityFiles returns the private key files that root's ssh would offer without Rolekey: the

@@ -17,8 +17,8 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/rpc"
 	"rolekey/tools/client"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/checkreport"
-	"rolekey/tools/internal/ganeti"
 )
 
 // Inspect implements ganeti.Machine. On a machine that is not a Ganeti node, the node and cluster names

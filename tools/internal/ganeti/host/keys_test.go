@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap/candmaptest"
 	"rolekey/noded/identity"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

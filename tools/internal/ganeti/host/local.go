@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // maxConfig is the size limit for reading Ganeti's config.data, which grows by a few kilobytes for each

@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // TestMain lets the test binary stand in for "rolekey ganeti serve-call".

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const (

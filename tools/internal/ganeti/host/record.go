@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // remoteCommand is the fixed command that ssh runs on the other machine. The request is sent on

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 func (r *Remote) sendChange(ctx context.Context, q request) error {

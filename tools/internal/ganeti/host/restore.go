@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Timeouts and output size limits for running programs and for calls to other machines.

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // SSHOptions says how other machines are reached. The zero value logs in with the keys of this machine.

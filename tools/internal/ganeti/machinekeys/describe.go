@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // ownKeyFile is the separate authorized_keys file that the manual recommends for the keys that Rolekey

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Older clusters have a DSA host key in their configuration.

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // keepers collects the nodes that have kept the administrators' SSH keys when they left the Rolekey

@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 

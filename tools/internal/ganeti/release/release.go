@@ -15,7 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Cluster provides the calls that this package makes to the Rolekey cluster, with root's rights.

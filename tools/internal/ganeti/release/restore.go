@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // maxRounds is the maximum number of attempts to restore Ganeti's SSH keys. An attempt must be repeated

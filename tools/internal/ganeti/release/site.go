@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // returnKeysToSite is used if the administrators distribute root's keys with their own tools. It

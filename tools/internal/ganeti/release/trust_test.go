@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 func TestRegularNodeCannotHaveAPersonsKeyRetired(t *testing.T) {

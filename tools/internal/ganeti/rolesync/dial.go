@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 )
 

@@ -16,7 +16,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 //testsum:norace thousands of goroutines in virtual time can crash the detector

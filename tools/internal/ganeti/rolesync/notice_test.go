@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // TestHookOmitsNotices: the hook gets the same entry from the master's list and from the job's findings.

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // This file handles a Ganeti configuration that is older than the one that Rolekey has recorded. That can

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // View is a snapshot of the parts of Rolekey's state that MakePlan compares with Ganeti.

@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 const testUUID = "6a0e7c1e-0000-4000-8000-000000000000"

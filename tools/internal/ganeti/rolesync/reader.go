@@ -6,7 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // describeReader returns the reader of a sync's output, who is root on Ganeti's master. Rolekey's

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // An older configuration may lack a demotion, and later changes in Ganeti raise its serial number without

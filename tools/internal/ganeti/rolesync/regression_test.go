@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // demoteAfterBackup lets Ganeti replace the candidate node2 with node4. It returns the configuration from

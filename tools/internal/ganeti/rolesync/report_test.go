@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 func (w *world) expectTask(r Result, texts ...string) {

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Cluster provides the calls that a sync makes to Rolekey's master.

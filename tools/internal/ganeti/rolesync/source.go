@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/host"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // lagging is a node whose masterd is cut off from a working majority, which ssh still reaches.

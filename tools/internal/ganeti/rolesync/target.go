@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // Target identifies the node that a Ganeti command, such as "gnt-node modify", is changing. It is set

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // makePasses returns functions that run the timer of one machine, and its hook for a command about a node.

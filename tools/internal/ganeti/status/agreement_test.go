@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 )
 
 // NodeRoles holds a node's role in Ganeti and its role in Rolekey.

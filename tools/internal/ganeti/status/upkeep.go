@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
