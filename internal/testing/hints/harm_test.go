@@ -95,8 +95,8 @@ var mentions = []string{
 	"rpc/tier.go",                                        // in readdUnlessCopy
 
 	// These do no harm.
-	"tools/cli/people/found.go describeRevoked",           // the person is removed already
-	"tools/internal/ganeti/adopt/checknodes.go checkNode", // Ganeti's command of the same name
+	"tools/cli/people/found.go describeRevoked",  // the person is removed already
+	"tools/ganeti/adopt/checknodes.go checkNode", // Ganeti's command of the same name
 }
 
 // describePlace returns the file and the function that contain n.

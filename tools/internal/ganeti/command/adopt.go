@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/ganeti/adopt"
 	"rolekey/tools/internal/ganeti/host"
 )
 

@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/ganeti/adopt"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 

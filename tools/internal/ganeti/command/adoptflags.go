@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/ganeti/adopt"
 	"rolekey/tools/internal/help"
 )
 

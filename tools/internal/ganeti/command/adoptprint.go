@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/finding"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/ganeti/adopt"
 )
 
 var originTexts = map[ganeti.KeyOrigin]string{
