@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/ganeti/command"
+	"rolekey/tools/ganeti/command"
 	"rolekey/tools/internal/help"
 )
 

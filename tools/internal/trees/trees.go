@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli"
+	"rolekey/tools/ganeti/command"
 	"rolekey/tools/internal/devcluster"
 	"rolekey/tools/internal/dispatch"
-	"rolekey/tools/internal/ganeti/command"
 	"rolekey/tools/masterd"
 	"rolekey/tools/noded"
 )
