@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func TestAdoptionTakesThePlannedSteps(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func shareKey(w *world) {

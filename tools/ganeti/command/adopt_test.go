@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/adopt"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func TestAdoptRefusesWrongInput(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func serveRequest(t *testing.T, m ganeti.Machine, q request) (answer, error) {

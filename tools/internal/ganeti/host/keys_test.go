@@ -11,7 +11,7 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/noded/identity"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 const (

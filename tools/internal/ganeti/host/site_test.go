@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func TestTrialOfAPin(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 var extra = ganetitest.MakeKey("extra")

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func must[T any](value T, err error) T {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func TestLeaveNamesTheNodesThatKeepAdministratorsKeys(t *testing.T) {

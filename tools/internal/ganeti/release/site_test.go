@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 // newSiteWorld returns the full adoption of a site whose nodes share root's key. Without keysBy there is no record.

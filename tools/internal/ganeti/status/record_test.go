@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 )
 
 func TestMachineKeyIsReportedUntilItIsDismissed(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/ganetitest"
+	"rolekey/tools/ganeti/ganetitest"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
