@@ -176,7 +176,7 @@ var restrictions = []restriction{
 		packages: []string{"noded/identity", "noded/rootkey"},
 		importers: []string{
 			"noded", "noded/enroll", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys",
-			"tools/internal/ganeti/host",
+			"tools/ganeti/host",
 		},
 		why: "it gives access to the node's private keys",
 	},

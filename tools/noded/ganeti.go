@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 // checkGanetiLeave returns an error if leaving the cluster would break Ganeti's SSH access to this

@@ -18,7 +18,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )

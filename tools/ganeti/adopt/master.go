@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )

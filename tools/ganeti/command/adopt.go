@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/adopt"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 func init() { subcommands = append(subcommands, (*app).newAdoptCommand) }

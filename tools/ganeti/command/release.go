@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/release"
 	"rolekey/tools/internal/ganeti/rolesync"
 )

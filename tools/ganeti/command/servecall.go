@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/safetext"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 func init() { subcommands = append(subcommands, (*app).newServeCallCommand) }

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"

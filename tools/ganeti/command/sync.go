@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 // Caller selects the permissions with which a Conn sends its requests to the master.

@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 // Node implements Machine for the local machine.

@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 // maxReferrals is the maximum number of nodes that FetchConfig asks in its search for Ganeti's master.

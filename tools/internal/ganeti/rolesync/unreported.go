@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 )
 
 // Unreported is the path of a directory in which every sync records the jobs that it submits. Ganeti's

@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/ganeti/host"
 	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
