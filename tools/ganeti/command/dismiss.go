@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/internal/ganeti/release"
+	"rolekey/tools/ganeti/release"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 

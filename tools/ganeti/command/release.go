@@ -14,7 +14,7 @@ import (
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
-	"rolekey/tools/internal/ganeti/release"
+	"rolekey/tools/ganeti/release"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/ganeti/release"
+	"rolekey/tools/ganeti/release"
 )
 
 func TestReleaseRefusesAnUnusableIdentity(t *testing.T) {
