@@ -73,8 +73,8 @@ func TestCheckImport(t *testing.T) {
 		{"rpc", "internal/testing/memnet", false, "support for tests"},
 		{"tools/devcluster", "internal/testing/lab", false, ""},
 		{"rpc", "tests/vcluster", true, "higher floor"},
-		{"tools/internal/ganeti/rolesync", "tests/vcluster", true, ""},
-		{"tools/internal/ganeti/rolesync", "tests/vcluster", false, "support for tests"},
+		{"tools/ganeti/rolesync", "tests/vcluster", true, ""},
+		{"tools/ganeti/rolesync", "tests/vcluster", false, "support for tests"},
 	} {
 		err := checkImport(c.from, c.to, c.inTest)
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {

@@ -19,7 +19,7 @@ import (
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )
 

@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )
 

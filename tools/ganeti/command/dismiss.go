@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/ganeti/release"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 func init() { subcommands = append(subcommands, (*app).newDismissCommand) }

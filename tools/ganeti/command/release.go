@@ -15,7 +15,7 @@ import (
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/release"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 func init() { subcommands = append(subcommands, (*app).newReleaseCommand) }

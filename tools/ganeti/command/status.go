@@ -15,8 +15,8 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti/host"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/machinekeys"
-	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )
 

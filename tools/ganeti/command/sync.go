@@ -15,7 +15,7 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )
 

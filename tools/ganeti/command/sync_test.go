@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // isNodeHook reports whether sync is running as the hook of a Ganeti command that adds, modifies or

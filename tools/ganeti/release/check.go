@@ -7,7 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // checkClusters returns an error if, in the current state of Ganeti and Rolekey, handing the SSH keys

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 const (

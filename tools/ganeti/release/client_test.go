@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // runAdopted starts four nodes with real daemons in virtual time, and adopts a Ganeti with three candidates.

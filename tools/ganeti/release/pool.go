@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // printRoleAdvice tells the administrator how to manage node roles once Rolekey stops copying them from

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // printPlan implements --dry-run: it prints what the command would do.

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 const majorityRemedy = "start the daemons on a majority of Rolekey's voters; if they are lost, add --leave"

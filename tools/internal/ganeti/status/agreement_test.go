@@ -12,7 +12,7 @@ import (
 	"rolekey/tests/vcluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 //testsum:norace thousands of goroutines in virtual time can crash the detector

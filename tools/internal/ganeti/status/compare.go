@@ -11,8 +11,8 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/machinekeys"
-	"rolekey/tools/internal/ganeti/rolesync"
 )
 
 // Suggested commands refer to Ganeti's programs by their full paths. Rolekey has commands of the same

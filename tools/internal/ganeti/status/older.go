@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // IsOlder reports whether sync ignores Ganeti's configuration only because it is older than the one

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/tools/ganeti/host"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // Refresh compares Rolekey with Ganeti, and stores the findings on the master for the verify command to

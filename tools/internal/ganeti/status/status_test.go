@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/ganetitest"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // world is a Ganeti of four nodes with three candidates, after a full adoption.

@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
+	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/machinekeys"
-	"rolekey/tools/internal/ganeti/rolesync"
 )
 
 const (

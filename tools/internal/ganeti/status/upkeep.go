@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/ganeti/rolesync"
 )
 
 // The periodic sync replaces the stored report of the comparison with Ganeti when it reaches one of
