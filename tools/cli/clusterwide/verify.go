@@ -20,7 +20,7 @@ import (
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/ganeti/status"
 )
 
 // VerifyRow is one error, warning or repair, in the machine-readable format of "gnt-cluster verify

@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/ganeti/status"
 )
 
 // requestTimeout is the timeout for requests to Rolekey's master. It allows for an election or for the

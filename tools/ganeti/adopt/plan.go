@@ -9,19 +9,19 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/machinekeys"
+	"rolekey/tools/ganeti/status"
 )
 
 // Plan is what an adoption would do.
 type Plan struct {
-	Mode        cluster.GanetiMode       `json:"mode"`
-	Cluster     cluster.Name             `json:"cluster"` // name of the Rolekey cluster
-	Problems    []Problem                `json:"problems"`
-	Notes       []string                 `json:"notes"`
-	Warnings    []string                 `json:"warnings"`
-	MachineKeys []machinekeys.MachineKey `json:"machine_keys"`
-	Nodes       []NodePlan               `json:"nodes"`
-	Steps       []string                 `json:"steps"` // empty if there are problems, or if nothing is left to do
+	Mode        cluster.GanetiMode  `json:"mode"`
+	Cluster     cluster.Name        `json:"cluster"` // name of the Rolekey cluster
+	Problems    []Problem           `json:"problems"`
+	Notes       []string            `json:"notes"`
+	Warnings    []string            `json:"warnings"`
+	MachineKeys []status.MachineKey `json:"machine_keys"`
+	Nodes       []NodePlan          `json:"nodes"`
+	Steps       []string            `json:"steps"` // empty if there are problems, or if nothing is left to do
 }
 
 // NodePlan describes what the adoption does to root's authorized key files on one node: which lines are
@@ -137,7 +137,7 @@ func (s *survey) listNotes() []string {
 // listWarnings returns warnings about conditions that may make the adoption fail or be less secure. The
 // parameter found holds the SSH keys with which nodes can log in to each other independently of
 // Rolekey.
-func (s *survey) listWarnings(found machinekeys.MachineKeys) []string {
+func (s *survey) listWarnings(found status.MachineKeys) []string {
 	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {
 		if !k.Dismissed {

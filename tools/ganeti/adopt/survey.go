@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/machinekeys"
+	"rolekey/tools/ganeti/status"
 )
 
 // Membership states that "noded status" reports.
@@ -129,11 +129,11 @@ func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 // findMachineKeys finds the SSH keys with which root on one node can log in to another node
 // independently of Rolekey. With --people-only the result is empty, because Rolekey then makes no
 // promise about SSH access between nodes.
-func (s *survey) findMachineKeys(ctx context.Context) machinekeys.MachineKeys {
+func (s *survey) findMachineKeys(ctx context.Context) status.MachineKeys {
 	if s.want.Mode != cluster.GanetiFull {
-		return machinekeys.MachineKeys{Keys: []machinekeys.MachineKey{}}
+		return status.MachineKeys{Keys: []status.MachineKey{}}
 	}
-	return machinekeys.FindMachineKeys(ctx, s.cfg, s.indexFacts(), s.machines)
+	return status.FindMachineKeys(ctx, s.cfg, s.indexFacts(), s.machines)
 }
 
 func (n node) hasFacts() bool { return !n.Offline && n.err == nil }

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/machinekeys"
+	"rolekey/tools/ganeti/status"
 )
 
 // Result is what an adoption has done.
@@ -28,9 +28,9 @@ type Result struct {
 	// DemotionEndsSSH is true if no key was found with which a demoted node would keep its SSH access to
 	// other nodes. All nodes must have been checked, none may still authorize a key of Ganeti, and no
 	// key that root's ssh offers by default may give access to another node.
-	DemotionEndsSSH bool                     `json:"demotion_ends_ssh"`
-	MachineKeys     []machinekeys.MachineKey `json:"machine_keys,omitempty"`
-	Advice          []string                 `json:"advice,omitempty"` // human-readable advice for the administrator
+	DemotionEndsSSH bool                `json:"demotion_ends_ssh"`
+	MachineKeys     []status.MachineKey `json:"machine_keys,omitempty"`
+	Advice          []string            `json:"advice,omitempty"` // human-readable advice for the administrator
 }
 
 // verifyReport is the part of the output of "rolekey cluster verify --json" that the adoption uses.

@@ -16,24 +16,23 @@ import (
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/machinekeys"
-	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/ganeti/status"
 )
 
 func init() { subcommands = append(subcommands, (*app).newStatusCommand) }
 
 // statusReport is the JSON output of "rolekey ganeti status".
 type statusReport struct {
-	OK            bool                     `json:"ok"`
-	Mode          cluster.GanetiMode       `json:"mode"`
-	GanetiMaster  cluster.Name             `json:"ganeti_master,omitempty"`
-	RolekeyMaster cluster.Name             `json:"rolekey_master"`
-	Serial        int64                    `json:"serial_no"` // serial number of Ganeti's configuration; 0 if it was not read
-	Nodes         []status.NodeRoles       `json:"nodes"`
-	Findings      []wire.GanetiFinding     `json:"findings"`
-	MachineKeys   []machinekeys.MachineKey `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
-	UncheckedKeys []machinekeys.KeyPlace   `json:"unchecked_keys,omitempty"`
-	NotChecked    []string                 `json:"not_checked,omitempty"` // the checks that the mode of the adoption leaves out
+	OK            bool                 `json:"ok"`
+	Mode          cluster.GanetiMode   `json:"mode"`
+	GanetiMaster  cluster.Name         `json:"ganeti_master,omitempty"`
+	RolekeyMaster cluster.Name         `json:"rolekey_master"`
+	Serial        int64                `json:"serial_no"` // serial number of Ganeti's configuration; 0 if it was not read
+	Nodes         []status.NodeRoles   `json:"nodes"`
+	Findings      []wire.GanetiFinding `json:"findings"`
+	MachineKeys   []status.MachineKey  `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
+	UncheckedKeys []status.KeyPlace    `json:"unchecked_keys,omitempty"`
+	NotChecked    []string             `json:"not_checked,omitempty"` // the checks that the mode of the adoption leaves out
 }
 
 func (a *app) newStatusCommand() *cobra.Command {

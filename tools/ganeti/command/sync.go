@@ -16,7 +16,7 @@ import (
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/ganeti/status"
 )
 
 func init() { subcommands = append(subcommands, (*app).newSyncCommand) }

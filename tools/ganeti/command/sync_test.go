@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/ganeti/status"
 )
 
 func TestSyncAndStatusWithoutGaneti(t *testing.T) {

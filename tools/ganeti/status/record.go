@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 // Dismiss silences the warnings about the keys with the given fingerprints, which let root on one node
@@ -24,7 +23,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	}
 
 	for _, key := range fingerprints {
-		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.MachineKey) bool { return k.Fingerprint == key }) {
+		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k MachineKey) bool { return k.Fingerprint == key }) {
 			return cluster.Errorf(cluster.CodeNotFound,
 				"%.60q is not the fingerprint of a machine key that opens another node", key).
 				WithHint("%s names those keys", statusCommand)
@@ -38,7 +37,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	if r, err = u.Check(ctx); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.MachineKey) bool {
+	if slices.ContainsFunc(r.MachineKeys.Keys, func(k MachineKey) bool {
 		return !k.Dismissed && slices.Contains(fingerprints, k.Fingerprint)
 	}) {
 		return cluster.Errorf(cluster.CodeConflict,

@@ -3,7 +3,8 @@
 //
 // Demoting the node does not revoke such a key. Rolekey reports the key but does not remove it, because
 // the site's administrators installed it.
-package machinekeys
+
+package status
 
 import (
 	"context"

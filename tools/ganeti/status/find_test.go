@@ -1,4 +1,4 @@
-package machinekeys
+package status
 
 import (
 	"strings"

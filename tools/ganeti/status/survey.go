@@ -13,7 +13,6 @@ import (
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 const (
@@ -151,6 +150,6 @@ func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]gan
 	}
 
 	if s.isFull() {
-		s.MachineKeys = machinekeys.FindMachineKeys(ctx, s.Config, s.Facts, machines)
+		s.MachineKeys = FindMachineKeys(ctx, s.Config, s.Facts, machines)
 	}
 }

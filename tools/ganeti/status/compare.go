@@ -12,7 +12,6 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/rolesync"
-	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 // Suggested commands refer to Ganeti's programs by their full paths. Rolekey has commands of the same
@@ -33,7 +32,7 @@ type Survey struct {
 	View        rolesync.View
 	Facts       map[cluster.Name]ganeti.Facts
 	Failures    map[cluster.Name]string // the error for each node that could not be inspected
-	MachineKeys machinekeys.MachineKeys // set only if Rolekey manages the SSH keys (full adoption)
+	MachineKeys MachineKeys             // set only if Rolekey manages the SSH keys (full adoption)
 	// Poll holds the nodes' answers as to who Ganeti's master is. It is set instead of Facts if Config
 	// is older than the configuration that Rolekey last copied.
 	Poll rolesync.Poll
