@@ -15,8 +15,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/help"
 )
 
 // app holds the state of one run of a command. It wraps core.App to keep that internal type out of this
@@ -100,7 +99,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		if err := core.CheckWords(c); err != nil {
 			return err
 		}
-		if err := optionrules.CheckOptions(c, a.run.Args); err != nil {
+		if err := help.CheckOptions(c, a.run.Args); err != nil {
 			return core.UsageErrorf("%v", err)
 		}
 

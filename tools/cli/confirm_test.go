@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // TestYesPassesNoGuard: every command accepts -y, and it stands for no option but these.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // explainFlagError turns an error from parsing the options into a usage error with a helpful message.

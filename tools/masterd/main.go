@@ -28,7 +28,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
 	"rolekey/masterd"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // Main runs the program with the process's standard files and returns its exit code.

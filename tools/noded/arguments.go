@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // arguments returns a validator which checks that the number of positional arguments is within the

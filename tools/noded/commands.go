@@ -25,7 +25,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 	"rolekey/tools/internal/leavetext"
 )
 

@@ -38,8 +38,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/help"
 )
 
 // Exit codes.
@@ -79,7 +78,7 @@ func run(ctx context.Context, args []string, std streams) int {
 			// command) does not act on behalf of whoever started it.
 			c.SetContext(rpc.WithSessionKey(c.Context(), client.FindSessionKey()))
 		}
-		return optionrules.CheckOptions(c, args)
+		return help.CheckOptions(c, args)
 	}
 
 	cmd.SetArgs(args)

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"rolekey/cluster"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 func buildExitCodes() *page {

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/report/catalog"
 	"rolekey/internal/report/finding"
-	"rolekey/tools/internal/helptext"
+	"rolekey/tools/help"
 	"rolekey/tools/internal/trees"
 )
 
@@ -49,7 +49,7 @@ func TestDescriptionsMatchTheCommands(t *testing.T) {
 		queue[0].LocalFlags().VisitAll(func(f *pflag.Flag) { known["--"+f.Name] = true })
 	}
 	option := regexp.MustCompile(`--[a-z][a-z-]+`)
-	for _, e := range helptext.ListDescriptions() {
+	for _, e := range help.ListDescriptions() {
 		for _, name := range append(option.FindAllString(e.Text, -1), e.Command) {
 			if !known[name] {
 				t.Errorf("description of %s: %s does not exist", e.Command, name)

@@ -6,8 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/helptext"
+	"rolekey/tools/help"
 )
 
 const exitSection = "EXIT STATUS"
@@ -30,8 +29,8 @@ func buildManPage(src source, program *cobra.Command, all []*cobra.Command) *pag
 	p.addHeading("SYNOPSIS", "=")
 	p.addUsage(program)
 	p.addHeading("DESCRIPTION", "=")
-	p.requireText(entry{name, helptext.FindDescription(program.CommandPath())})
-	p.addText(helptext.FindDescription(program.CommandPath()))
+	p.requireText(entry{name, help.FindDescription(program.CommandPath())})
+	p.addText(help.FindDescription(program.CommandPath()))
 	p.addExamples(program)
 
 	p.addHeading("OPTIONS", "=")
@@ -71,7 +70,7 @@ func (p *page) addCommands(program *cobra.Command) {
 		p.addUsage(c)
 		p.requireText(entry{c.CommandPath(), c.Short})
 		p.addText(makeSentence(c.Short))
-		p.addText(helptext.FindDescription(c.CommandPath()))
+		p.addText(help.FindDescription(c.CommandPath()))
 		if len(c.Aliases) > 0 {
 			p.addText(`Also available as "` + strings.Join(c.Aliases, `" or "`) + `".`)
 		}
@@ -109,7 +108,7 @@ func (p *page) addExamples(c *cobra.Command) {
 // STATUS is not among them, it also adds the standard list of exit statuses.
 func (p *page) addSections(program *cobra.Command) {
 	var titles []string
-	for _, e := range helptext.ListDescriptions() {
+	for _, e := range help.ListDescriptions() {
 		if e.Command == program.CommandPath() && e.Section != "" {
 			p.addHeading(e.Section, "=")
 			p.addText(e.Text)

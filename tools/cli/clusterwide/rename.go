@@ -7,7 +7,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // NewRenameClusterCommand returns the command "gnt-cluster rename".

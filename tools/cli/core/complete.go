@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/internal/slack"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // completeTimeout limits how long a shell waits for completions.

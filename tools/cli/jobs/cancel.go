@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // cancelGroups is the number of leading entries in jobGroups that "gnt-job cancel" offers as flags:

@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // renewFlags are the flags of gnt-cluster renew-crypto.

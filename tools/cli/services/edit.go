@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // exampleGrants is the commented template that "grants edit" opens if the cluster has no grant

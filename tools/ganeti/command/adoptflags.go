@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/sshkeys"
 	"rolekey/tools/ganeti/adopt"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 const maxAdminKeys = 256 << 10

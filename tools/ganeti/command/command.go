@@ -25,8 +25,7 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/help"
-	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/help"
 )
 
 // app holds the standard streams and common options for one invocation of "rolekey ganeti".
@@ -113,7 +112,7 @@ func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 // checkOptions rejects options that would otherwise be silently ignored. It also resolves --root or
 // $ROLEKEY_ROOT to an absolute path.
 func (a *app) checkOptions(cmd *cobra.Command) (err error) {
-	if err := optionrules.CheckOptions(cmd, a.args); err != nil {
+	if err := help.CheckOptions(cmd, a.args); err != nil {
 		return usageErrorf("%v", err)
 	}
 	if root := cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")); root != "" {

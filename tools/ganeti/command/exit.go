@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // exitError is an error that sets the command's exit code. text is empty if the message has already

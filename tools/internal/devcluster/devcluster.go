@@ -13,7 +13,7 @@ import (
 
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/testing/lab"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // Exit codes.

@@ -14,7 +14,7 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti/command"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 // runWord runs the program selected by the first argument, as in "rolekey node list", and returns its

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/tools/cli"
-	"rolekey/tools/internal/help"
+	"rolekey/tools/help"
 )
 
 func listCommands() []*cobra.Command {

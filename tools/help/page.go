@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"rolekey/tools/internal/helptext"
 )
 
 // The columns in which the descriptions of commands and options begin.
@@ -18,7 +16,7 @@ const (
 // FormatPage returns the help page of cmd. The subcommands and examples come last, so that they stay
 // visible when a long page scrolls.
 func FormatPage(cmd *cobra.Command) string {
-	description := helptext.FindDescription(cmd.CommandPath())
+	description := FindDescription(cmd.CommandPath())
 	if cmd.HasParent() && cmd.Parent().Name() == "completion" {
 		description = "Prints the script to standard output. Load it from your shell's startup file, or save it in the shell's directory for completions."
 	}

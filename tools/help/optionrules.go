@@ -3,7 +3,8 @@
 // value wins, as in Ganeti.
 //
 // Errors never contain the value of an option, which may be a secret.
-package optionrules
+
+package help
 
 import (
 	"fmt"

@@ -3,7 +3,8 @@
 // In the text files, a line "== COMMAND PATH" begins the description of a command, and a line
 // "== PROGRAM: TITLE" begins a further section of the program's man page. Blank lines separate
 // paragraphs, "- " begins an item of a list, and indented lines are shown as they are.
-package helptext
+
+package help
 
 import (
 	"embed"

@@ -1,4 +1,4 @@
-package optionrules
+package help
 
 // check is a set of checks for the values of an option.
 type check int
