@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/nodereport"
 )
 
 func checkCommand(root *string, std streams) *cobra.Command {
@@ -32,7 +32,7 @@ func checkCommand(root *string, std streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := fetchCheck(cmd.Context(), *root, req)
 			if err != nil {
-				reply = checkreport.DescribeCheckFailure(err)
+				reply = nodereport.DescribeCheckFailure(err)
 			}
 
 			if asJSON {
@@ -58,7 +58,7 @@ func checkCommand(root *string, std streams) *cobra.Command {
 }
 
 func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.CheckReply, error) {
-	return checkreport.FetchCheck(req, func(verb, path string, req, resp any) error { return call(ctx, root, verb, path, req, resp) })
+	return nodereport.FetchCheck(req, func(verb, path string, req, resp any) error { return call(ctx, root, verb, path, req, resp) })
 }
 
 func printCheck(w io.Writer, r rpc.CheckReply) {
@@ -71,7 +71,7 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 		fmt.Fprintln(w, "This machine needs attention.")
 	}
 
-	checkreport.PrintFaults(w, r)
+	nodereport.PrintFaults(w, r)
 	for _, name := range r.Passed {
 		fmt.Fprintf(w, "ok: %s\n", safetext.Line(string(name)))
 	}
@@ -91,7 +91,7 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io.Writer) {
 	after, err := fetchCheck(ctx, root, rpc.CheckRequest{})
 	if err != nil {
-		after = checkreport.DescribeCheckFailure(err)
+		after = nodereport.DescribeCheckFailure(err)
 	}
 
 	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
@@ -103,5 +103,5 @@ func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io
 		}
 	}
 
-	checkreport.WarnOfFaults(w, after)
+	nodereport.WarnOfFaults(w, after)
 }

@@ -26,7 +26,7 @@ import (
 	"rolekey/tools/client"
 	"rolekey/tools/console"
 	"rolekey/tools/help"
-	"rolekey/tools/internal/leavetext"
+	"rolekey/tools/nodereport"
 )
 
 // maxToken is the maximum size in bytes of the file or standard input from which a join token is read.
@@ -246,7 +246,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
-				fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.ForecastLeave(preview, deleteKeys)))
+				fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.ForecastLeave(preview, deleteKeys)))
 			}
 			return err
 		},
@@ -258,7 +258,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 	cmd.Flags().BoolVar(&certain, "yes-do-it", false,
 		"leave even if this node is a master candidate, "+
 			"whose copy of the cluster's state is then lost, or belongs to an adopted Ganeti cluster")
-	cmd.Flags().BoolVar(&deleteKeys, leavetext.LeaveOption, false, leavetext.LeaveOptionHelp)
+	cmd.Flags().BoolVar(&deleteKeys, nodereport.LeaveOption, false, nodereport.LeaveOptionHelp)
 	return cmd
 }
 
@@ -299,9 +299,9 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	} else {
 		fmt.Fprintln(std.out, "This machine has left its cluster.")
 	}
-	fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.FormatLeaveWarning(left)))
+	fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.FormatLeaveWarning(left)))
 	if dismiss != "" && !asJSON {
-		fmt.Fprint(std.err, console.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
+		fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.AdviseDismissal(left, dismiss)))
 	}
 
 	return errors.Join(err, uninstallGaneti(ctx, root))

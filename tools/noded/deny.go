@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/nodereport"
 )
 
 // errIncomplete means that "noded deny" has made its change, but the change has not fully taken effect
@@ -100,7 +100,7 @@ func printProblems(w io.Writer, list finding.List, texts ...string) {
 			list = append(list, finding.Finding{Severity: finding.Error, Text: text})
 		}
 	}
-	checkreport.PrintFindings(w, list)
+	nodereport.PrintFindings(w, list)
 }
 
 func printDenials(w io.Writer, prefix string, list []rpc.Denial) {

@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
-	"rolekey/tools/internal/leavetext"
+	"rolekey/tools/nodereport"
 )
 
 // NewDestroyCommand returns the command "gnt-cluster destroy".
@@ -51,7 +51,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			var left rpc.LeaveReply
 			if !yes {
 				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
-					fmt.Fprint(a.Err, console.AdaptProse(a.Err, leavetext.ForecastLeave(left, deleteKeys)))
+					fmt.Fprint(a.Err, console.AdaptProse(a.Err, nodereport.ForecastLeave(left, deleteKeys)))
 				}
 				return core.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
@@ -61,7 +61,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			}
 
 			a.PrintNote("Cluster %s is destroyed.", i.Name)
-			fmt.Fprint(a.Err, console.AdaptProse(a.Err, leavetext.FormatLeaveWarning(left)))
+			fmt.Fprint(a.Err, console.AdaptProse(a.Err, nodereport.FormatLeaveWarning(left)))
 			return nil
 		},
 	}
@@ -69,6 +69,6 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "confirm the destruction")
 	cmd.Flags().BoolVar(&yes, "ya-rly", false, "same as --yes-do-it, as in Ganeti")
 	cmd.Flags().Lookup("ya-rly").Hidden = true
-	cmd.Flags().BoolVar(&deleteKeys, leavetext.LeaveOption, false, leavetext.LeaveOptionHelp)
+	cmd.Flags().BoolVar(&deleteKeys, nodereport.LeaveOption, false, nodereport.LeaveOptionHelp)
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
-	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/nodereport"
 )
 
 // masterReadyTimeout is how long "gnt-cluster init" waits for the new cluster's master to become ready.
@@ -186,9 +186,9 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 func WarnOfMachine(ctx context.Context, a *core.App) {
 	node := a.Client.NewNodedClient()
 	defer node.Close()
-	reply, err := checkreport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error { return node.Do(ctx, verb, path, req, resp) })
+	reply, err := nodereport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error { return node.Do(ctx, verb, path, req, resp) })
 	if err != nil {
-		reply = checkreport.DescribeCheckFailure(err)
+		reply = nodereport.DescribeCheckFailure(err)
 	}
-	checkreport.WarnOfFaults(a.Err, reply)
+	nodereport.WarnOfFaults(a.Err, reply)
 }

@@ -18,7 +18,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
-	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/nodereport"
 )
 
 // Inspect implements ganeti.Machine. On a machine that is not a Ganeti node, the node and cluster names
@@ -159,7 +159,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 	reply, err := l.runNodedCheck(ctx)
 	if err != nil {
-		return []string{"noded check: " + checkreport.DescribeCheckFailure(err).Unchecked[0].Reason}
+		return []string{"noded check: " + nodereport.DescribeCheckFailure(err).Unchecked[0].Reason}
 	}
 	for _, finding := range reply.Findings {
 		if finding.Severity == rpc.CheckFatal {
@@ -170,7 +170,7 @@ func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 }
 
 func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
-	return checkreport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
+	return nodereport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
 		return l.callNoded(ctx, verb, path, req, resp)
 	})
 }

@@ -1,6 +1,6 @@
-// Package checkreport fetches the result of the command "noded check" from the running daemon, and
+// Package nodereport fetches the result of the command "noded check" from the running daemon, and
 // prints it.
-package checkreport
+package nodereport
 
 import (
 	"fmt"

@@ -1,7 +1,8 @@
 // Package leavetext contains the messages that `noded leave` and `gnt-cluster destroy` share. They tell
 // the user what happens to the SSH keys that are authorized for root, or for the administrators' shared
 // account, when a machine leaves the cluster.
-package leavetext
+
+package nodereport
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package leavetext
+package nodereport
 
 import (
 	"strings"
