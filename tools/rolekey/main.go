@@ -8,7 +8,7 @@ package main
 import (
 	"os"
 
-	"rolekey/tools/internal/dispatch"
+	"rolekey/tools/programs"
 )
 
-func main() { os.Exit(dispatch.Run(os.Args)) }
+func main() { os.Exit(programs.Run(os.Args)) }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/tools/internal/dispatch"
+	"rolekey/tools/programs"
 )
 
 //testsum:norace these tests start their own program many times
@@ -20,7 +20,7 @@ const playEnv = "ROLEKEY_TEST_PLAY"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(playEnv) != "" {
-		os.Exit(dispatch.Run(os.Args))
+		os.Exit(programs.Run(os.Args))
 	}
 	os.Exit(m.Run())
 }

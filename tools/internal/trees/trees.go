@@ -8,15 +8,15 @@ import (
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti/command"
 	"rolekey/tools/internal/devcluster"
-	"rolekey/tools/internal/dispatch"
 	"rolekey/tools/masterd"
 	"rolekey/tools/noded"
+	"rolekey/tools/programs"
 )
 
 // BuildAll returns the root command of every program.
 func BuildAll() []*cobra.Command {
 	return []*cobra.Command{
-		dispatch.BuildTree(), cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job),
+		programs.BuildTree(), cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job),
 		noded.BuildTree(), masterd.BuildTree(), command.BuildTree(), devcluster.BuildTree(),
 	}
 }

@@ -1,6 +1,6 @@
-// Package dispatch selects which program the multi-call binary rolekey runs, based on the name under
+// Package programs selects which program the multi-call binary rolekey runs, based on the name under
 // which it was invoked or on its first argument.
-package dispatch
+package programs
 
 import (
 	"path/filepath"
