@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tools/internal/devcluster"
+	"rolekey/tools/programs/devcluster"
 )
 
 func main() {

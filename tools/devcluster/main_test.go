@@ -20,7 +20,7 @@ import (
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tools/internal/devcluster"
+	"rolekey/tools/programs/devcluster"
 )
 
 //testsum:norace these tests start their own program many times

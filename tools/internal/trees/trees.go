@@ -7,10 +7,10 @@ import (
 
 	"rolekey/tools/cli"
 	"rolekey/tools/ganeti/command"
-	"rolekey/tools/internal/devcluster"
 	"rolekey/tools/masterd"
 	"rolekey/tools/noded"
 	"rolekey/tools/programs"
+	"rolekey/tools/programs/devcluster"
 )
 
 // BuildAll returns the root command of every program.
