@@ -107,7 +107,7 @@ var layers = map[string][]layer{
 		{
 			name: "programs",
 			packages: []string{
-				"tools/...", "tools/programs", "tools/internal/trees", "tools/ganeti/command",
+				"tools/...", "tools/programs", "tools/programs/trees", "tools/ganeti/command",
 			},
 		},
 		{

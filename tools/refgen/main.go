@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"rolekey/tools/internal/trees"
+	"rolekey/tools/programs/trees"
 )
 
 func main() {

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/catalog"
 	"rolekey/internal/report/finding"
 	"rolekey/tools/help"
-	"rolekey/tools/internal/trees"
+	"rolekey/tools/programs/trees"
 )
 
 //testsum:norace the package starts no goroutines
