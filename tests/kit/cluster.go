@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/internal/advice"
+	"rolekey/tests/harness/advice"
 )
 
 // Cluster is a running cluster, with shorter ways to ask it.

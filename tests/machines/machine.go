@@ -15,7 +15,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/internal/advice"
+	"rolekey/tests/harness/advice"
 )
 
 // Machine is one Debian system.
