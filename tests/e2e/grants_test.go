@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestG10GrantsNeedRoot: whoever has all rights in the remote API gives no node a secret, neither

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the

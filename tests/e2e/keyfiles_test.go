@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/kit"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestG4MachinesCopiesOfANodesKey: node3 has copies of root's key file from the time when node2 was a

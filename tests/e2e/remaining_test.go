@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // WantAgreement waits until the master's status, page and metric show a failure. It returns the

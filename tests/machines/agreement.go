@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // fetchScript prints the HTTP response to a GET request. Its arguments are a unix socket or a TCP

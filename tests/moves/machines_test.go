@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/kit"
 )
 

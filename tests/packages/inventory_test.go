@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/machines"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/machines"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 	"rolekey/tests/machines"
 )
 

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // wantOutput waits until a command, run without a terminal, has this exit code and says all of the texts.

@@ -6,7 +6,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // WantAgreement asserts that the master's status, page and metric show a failure within a minute.

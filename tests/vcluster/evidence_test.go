@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/noded/system/systemtest"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 func (c *Cluster) fetchGrantsStatus() (status wire.GrantsStatus) {

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // wantGanetiStatus compares the severities and codes of the status's findings about Ganeti.

@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // checkNoWarning returns an error if the status has a warning or an error.

@@ -20,7 +20,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/statuspage"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 const (

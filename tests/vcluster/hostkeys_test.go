@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // newHostKey replaces the host key of the node's sshd, and returns the new one.

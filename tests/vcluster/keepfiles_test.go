@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestG5RecoveryKeepsFilesOfUnknownGrants: the recovered state has no grants, because all were

@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // plantRestrictedLine gives a person a hand-written line that no acknowledgement names, because its

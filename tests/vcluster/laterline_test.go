@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestLaterLineReachesStatus: a revoked key returns just after a command has asked the nodes. Monitoring

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // checkStoppedAsCopy returns an error unless masterd runs, and refuses to work because its disk is outdated.

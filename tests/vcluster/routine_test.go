@@ -18,7 +18,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // routineOptions has a latency that makes each step of a change last for several readings of the status.

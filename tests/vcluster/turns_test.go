@@ -19,7 +19,7 @@ import (
 	"rolekey/noded/system"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 const (

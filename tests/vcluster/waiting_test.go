@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/statuspage"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // waitingGrants has an authority that waits for root, and one that waits for a unit.

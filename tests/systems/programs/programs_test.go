@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/agreement"
+	"rolekey/tests/harness/agreement"
 )
 
 // TestPrograms: all programs of the table run at once, and live through each kind of change. The
