@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 //testsum:alone these tests start real daemons

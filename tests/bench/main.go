@@ -25,8 +25,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/checkout"
 )
 
 // layout is a cluster, with the parts that are measured in it, in this order.

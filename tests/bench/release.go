@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )

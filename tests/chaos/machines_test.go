@@ -19,11 +19,11 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tests/harness/checkout"
 )
 
 //testsum:alone these tests start real daemons

@@ -23,8 +23,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/kit"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 // TestJobsNameThePerson: a job names the person whose SSH session started it, also if the

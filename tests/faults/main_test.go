@@ -15,9 +15,9 @@ import (
 
 	typed "rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/kit"
 )
 

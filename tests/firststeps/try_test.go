@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/kit"
 )
 

@@ -36,7 +36,7 @@ func TestTestsBuildTheirPrograms(t *testing.T) {
 	for _, s := range load(t) {
 		for n := range ast.Preorder(s.file) {
 			if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && pathIntoBin.MatchString(text.Value) {
-				t.Errorf("%s: get the programs from internal/testing/checkout", fset.Position(n.Pos()))
+				t.Errorf("%s: get the programs from tests/harness/checkout", fset.Position(n.Pos()))
 			}
 		}
 	}

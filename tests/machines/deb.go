@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 // Deb builds the Debian package from the source tree, and returns its path.

@@ -14,10 +14,10 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/kit"
 )
 

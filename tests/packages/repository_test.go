@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/internal/example"
 	"rolekey/tests/kit"
 )

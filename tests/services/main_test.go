@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/kit"
 )
 

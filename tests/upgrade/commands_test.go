@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}

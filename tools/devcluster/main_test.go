@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"rolekey/internal/monitor"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tools/programs/devcluster"
 )
 

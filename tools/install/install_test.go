@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 //testsum:norace these tests check texts and scripts

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 // in runs a command in a folder and returns what it printed.

@@ -26,8 +26,8 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 )
 
 func main() {

@@ -15,7 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 )
 
 // MaxNodes is the maximum number of nodes in a cluster. A node's number must fit into the last byte of

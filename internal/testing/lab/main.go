@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 )
 
 // Helper is a function of the calling program that runs in its own process inside a

@@ -19,8 +19,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/monitor"
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/checkout"
 )
 
 // limit is the time limit for events that must happen.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 )
 
 // sshTools are the OpenSSH programs of a cluster.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/machines"
 )
 

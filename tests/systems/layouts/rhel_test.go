@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 	"rolekey/tests/machines"
 )
 

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/checkout"
+	"rolekey/tests/harness/checkout"
 )
 
 //go:embed image.sh
