@@ -13,7 +13,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )

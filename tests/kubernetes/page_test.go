@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 )
 
 // The sections of the guide that have files or commands.

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/machines"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/machines"
 )
 

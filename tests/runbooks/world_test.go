@@ -19,7 +19,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/kit"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/grants"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 )
 
 // TestExamplesHaveValidGrants: each example can be applied alone, and lets no other one's clients in.

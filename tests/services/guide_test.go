@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/internal/scenario"
 	debian "rolekey/tests/machines"
 )

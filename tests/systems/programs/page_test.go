@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/kit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/internal/example"
+	"rolekey/tests/harness/example"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
