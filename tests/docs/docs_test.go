@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/hints"
 	"rolekey/masterd/verify"
+	"rolekey/tests/harness/hints"
 )
 
 //testsum:norace these tests check texts and scripts

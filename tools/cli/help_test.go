@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/hints"
 	"rolekey/tools/cli/core"
 )
 

@@ -19,9 +19,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
+	"rolekey/tests/harness/hints"
 )
 
 var programsByName = map[string]Program{"gnt-cluster": Cluster, "gnt-node": Node, "gnt-job": Job}

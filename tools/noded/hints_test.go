@@ -3,8 +3,8 @@ package noded
 import (
 	"testing"
 
-	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/hints"
 )
 
 // TestHintedCommandsExist: every noded command in a hint or in the documentation exists, and
