@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // cputime is the processor time in milliseconds of all daemons of each kind.

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // outage is one way in which a cluster loses its master.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // What must follow each other between the request for a demotion and the last refusal.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // stepSamples is how often each step is timed in one round.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // services are the grants while revocations are measured: every node trusts the authority.

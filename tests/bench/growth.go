@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // sizes are the sizes of the clusters in which role changes are compared.

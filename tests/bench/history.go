@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/seal"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // inside measures parts, one after the other, inside a cluster that it starts for them.

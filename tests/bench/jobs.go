@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 const (

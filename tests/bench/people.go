@@ -14,7 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // crowdOfPeople is the number of people in the map when their cost is measured.

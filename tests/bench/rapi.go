@@ -23,7 +23,7 @@ import (
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/pki"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // reach measures a change of the master in a cluster in which only the master's key opens the

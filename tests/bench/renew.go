@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // renewals are the parts of a renewal.

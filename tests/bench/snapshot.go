@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/seal"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // The targets of the part "snapshot".

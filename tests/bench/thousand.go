@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/seal"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // many is the number of nodes in the state of the large cluster.

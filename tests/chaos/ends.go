@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/tests/chaos/judge"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // ends notes what lies on the nodes, and which maps they accepted during the run. The error says what

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // The state of each machine is in a small file system of its own, in memory. So it can be filled

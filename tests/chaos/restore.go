@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // restored is a node whose disk was put back to an older copy. The history lists them in the same

@@ -22,7 +22,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/sshkeys"
 	"rolekey/tests/chaos/judge"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // thief copies the keys of candidates, people and services, and tries them on all nodes, for as long

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // findDemotionInAudit checks that one command shows node4's demotion on the master, and the refusal of its

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 func (t *teller) failover(ctx context.Context) {

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/rpc"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 func (t *teller) forgery(ctx context.Context) {

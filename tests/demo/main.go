@@ -25,7 +25,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // Parameters of the demo's cluster.

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 func (t *teller) admission(ctx context.Context) {

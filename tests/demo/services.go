@@ -13,7 +13,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // databases is what nodes with the tag db get in the demo.

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 func (t *teller) silence(ctx context.Context) {

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // awaitAudit repeats "gnt-cluster audit" until it exits with the given code and its output has a match

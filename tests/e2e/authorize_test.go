@@ -21,7 +21,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // asking is the large cluster with ssh_authorize=command for one test.

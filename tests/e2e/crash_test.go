@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestG7KillAtAnyMoment kills daemons while roles change. Whatever the commands report,

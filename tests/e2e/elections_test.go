@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // elections holds a test to the rule that a healthy master stays in office: until the test causes a

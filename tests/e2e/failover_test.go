@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestFailoverUnderLoad moves the master role several times while other roles change. No

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestCommandOutlivesMasterd: the master's masterd is killed at a random moment of a

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestAdminFound: the command that gnt-cluster admin found prints works as it is, and verify

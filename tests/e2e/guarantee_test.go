@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestG4RunningSessionsEnd: the open SSH sessions of a candidate end when it loses its

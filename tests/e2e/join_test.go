@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/pki"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestFoundAndJoin follows a small cluster from its first command. The path of its folder

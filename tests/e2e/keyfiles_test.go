@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 func (w *world) readKeys(n lab.Node) string {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestStatusKeepsWhatVerifyFound: a stray copy of a candidate's key stays in the status when the jobs

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 //testsum:long these tests start real daemons

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestNodeCommands tests the administration of nodes except for roles.

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestMachinesNoReach: with ssh_reach=none sessions of nodes end and those of people go on.

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestOnMasterFromCandidate: root on a candidate changes the cluster with a file of that node. The

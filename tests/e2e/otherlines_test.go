@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // cloudInit has the options that cloud-init gives to root's keys with disable_root, without

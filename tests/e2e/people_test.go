@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // keypair is an SSH key of an administrator: two files, and the fingerprint.

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestG11SlowSyncs delays each sync of both daemons on all voters by half a second.

@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // While keys are replaced every node is called so often, and every permitted

@@ -3,7 +3,7 @@ package e2e
 import (
 	"slices"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // noteMap returns a check that the map is still the present one.

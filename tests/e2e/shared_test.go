@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // rested returns the large cluster in its normal state: all daemons run, only nodes 1 to 3 are

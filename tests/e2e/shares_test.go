@@ -18,7 +18,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // The tests are dealt out to shares by their names. Each share has a process and clusters of its

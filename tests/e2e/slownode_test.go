@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestG4StalledDisk: the syncs of a regular node do not return.

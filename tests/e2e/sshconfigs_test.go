@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // configure gives a node's sshd a configuration: lines that go before what it has,

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // reloadSSHD has a node's sshd reload its configuration, and waits for that. While it reloads, it

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestMachinesVerdictFollowsGroups: root leaves and rejoins the group that sshd allows, while sshd's

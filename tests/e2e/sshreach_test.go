@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestMachinesReachUnderLogins: ssh_reach changes there and back, with either

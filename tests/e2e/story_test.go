@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestStory: root's access follows a promotion, a renewal of all keys and a demotion, and verify

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestG7KillAtEveryFsync ends daemons at their Nth attempt to make something

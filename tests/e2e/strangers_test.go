@@ -12,7 +12,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestStrangersFillNothing: whoever has no login can fill neither the audit log of a

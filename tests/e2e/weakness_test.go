@@ -24,7 +24,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // The weaknesses W1 to W10 were measured on a real Ganeti 3.0.2. Each must not

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestWorkstation: with the configuration that gnt-cluster prints, a machine outside the

@@ -22,7 +22,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/testing/lab"
 	"rolekey/pki"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // fork makes another map, signed by a majority of the voters with stolen keys:

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/pki"
 	"rolekey/seal"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // shred removes what the remedy says.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rolekey/internal/safetext"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // checkChapter looks whether a chapter did what the guide says of it.

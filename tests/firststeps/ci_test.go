@@ -3,7 +3,7 @@ package firststeps
 import (
 	"strings"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 const (

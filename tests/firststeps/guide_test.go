@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/example"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/machines"
 )
 

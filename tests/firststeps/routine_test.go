@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/machines"
 )
 

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // tryChapters are the sections of docs/try.rst, in their order.

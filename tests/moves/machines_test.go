@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestOneMachine lets node4 be a workstation, a copy of node3, and a node behind NAT.

@@ -18,7 +18,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/noded"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 //testsum:alone these tests start real daemons

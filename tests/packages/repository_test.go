@@ -14,8 +14,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )

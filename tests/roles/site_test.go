@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 //testsum:alone these tests start real daemons

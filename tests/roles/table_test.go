@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // The table changes node3, or the master. node2 is a regular node that may be promoted.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // enableAutolock gives olga a recipient key and turns autolock on. It returns the private key.

@@ -12,7 +12,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestBackup makes backups with the real commands: to a file and to a pipe, on

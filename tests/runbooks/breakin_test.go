@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/noded/system/systemtest"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // ownFiles makes what the cluster's owners have before the break-in, in root's home.

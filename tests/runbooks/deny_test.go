@@ -11,7 +11,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // session is an SSH session of a person.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestBrokenCandidate: an intruder copied the whole disk of a candidate. After the

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestWaysToJoin adds machines to a new cluster in every way that docs/nodes.rst

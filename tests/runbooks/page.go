@@ -3,7 +3,7 @@ package runbooks
 import (
 	"strings"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // parse returns the steps of one runbook of the page.

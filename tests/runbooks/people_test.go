@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // keypair makes an SSH key, and brings the public half to root's home on the master.

@@ -20,7 +20,7 @@ import (
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/example"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 //testsum:alone these tests start real daemons

@@ -16,7 +16,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/seal"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/vcluster"
 )
 

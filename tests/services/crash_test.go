@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // pair returns nil if the files of a grant belong together.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // usual are the grants at the beginning of each test. LIFE is the lifetime of all

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // patience is the time limit for the cluster to get a master.

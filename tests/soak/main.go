@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // pool is the number of candidates. One more than that comes and goes. It gets no vote, so

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // figure is one thing that must not grow.

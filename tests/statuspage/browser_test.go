@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // limit is the time limit of all waits. It is long enough for a busy machine.

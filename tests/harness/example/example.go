@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // File is a file to install.

@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // TestReleases runs one cluster with each release. The parts build on each other.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/example"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 )
 
 // answer is a cell of the table.

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/example"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
 

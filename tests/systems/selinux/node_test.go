@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/rpc"
-	"rolekey/tests/kit"
+	"rolekey/tests/harness/kit"
 	"rolekey/tests/machines"
 	"rolekey/tests/systems/qemu"
 )
