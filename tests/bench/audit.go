@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/report/auditsearch"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // The targets of the part audit.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // patience is the time limit for every wait.

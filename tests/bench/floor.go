@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // What must follow each other between the request for a demotion and the last refusal.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // services are the grants while revocations are measured: every node trusts the authority.

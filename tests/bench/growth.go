@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // sizes are the sizes of the clusters in which role changes are compared.

@@ -12,11 +12,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/seal"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"syscall"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // inside measures parts, one after the other, inside a cluster that it starts for them.

@@ -25,8 +25,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/lab"
 )
 
 // layout is a cluster, with the parts that are measured in it, in this order.

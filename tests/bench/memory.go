@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // idle is the pause before the daemons' memory is measured.

@@ -17,13 +17,13 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // reach measures a change of the master in a cluster in which only the master's key opens the

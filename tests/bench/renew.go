@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // renewals are the parts of a renewal.

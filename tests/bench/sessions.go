@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // sessions measures how long SSH sessions continue after the role that allowed them has ended. It

@@ -15,10 +15,10 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/seal"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // The targets of the part "snapshot".

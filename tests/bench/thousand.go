@@ -9,12 +9,12 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/seal"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // many is the number of nodes in the state of the large cluster.

@@ -15,9 +15,9 @@ import (
 	"filippo.io/age/armor"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/lab"
 )
 
 // opensDisk reports whether a recipient key decrypts a file on the disk of a node to the lock key of

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // The state of each machine is in a small file system of its own, in memory. So it can be filled

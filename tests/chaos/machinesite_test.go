@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // machineSite is a Site and a Shell. It uses the commands, as an administrator does.

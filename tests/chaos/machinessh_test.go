@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/lab"
 )
 
 // loginLimit bounds one use of a key or a connection. A slower one counts as refused, so a slow machine

@@ -19,10 +19,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/sshkeys"
 	"rolekey/tests/chaos/judge"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // thief copies the keys of candidates, people and services, and tries them on all nodes, for as long

@@ -8,8 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/lab"
 )
 
 // World is a cluster that a Plan can be carried out on.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
+	"rolekey/tests/harness/lab"
 	"rolekey/tests/machines"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // findDemotionInAudit checks that one command shows node4's demotion on the master, and the refusal of its

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 func (t *teller) failover(ctx context.Context) {

@@ -10,10 +10,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 func (t *teller) forgery(ctx context.Context) {

@@ -23,9 +23,9 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // Parameters of the demo's cluster.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // patience is the time limit for every wait.

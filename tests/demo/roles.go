@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 func (t *teller) admission(ctx context.Context) {

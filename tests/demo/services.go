@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // databases is what nodes with the tag db get in the demo.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 func (t *teller) silence(ctx context.Context) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/lab"
 )
 
 // TestClusterAddress: the master's noded holds the address, a restart leaves it

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/lab"
 )
 
 // TestFailoverThroughClusterAddress: a failover that is requested at the cluster address gets its answer,

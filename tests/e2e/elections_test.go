@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // elections holds a test to the rule that a healthy master stays in office: until the test causes a

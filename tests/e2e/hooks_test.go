@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/lab"
 )
 
 // hook puts a script on a node for the time of the test.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // TestFoundAndJoin follows a small cluster from its first command. The path of its folder

@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 func (w *world) readKeys(n lab.Node) string {

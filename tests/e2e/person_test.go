@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/lab"
 )
 
 // TestJobsNameThePerson: a job names the person whose SSH session started it, also if the

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // While keys are replaced every node is called so often, and every permitted

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // certParts are the renewals that replace certificates of nodes.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/lab"
 )
 
 // TestMachinesSessionsEndAnywhere: the sessions of a node that lost its role end

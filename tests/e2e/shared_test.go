@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // rested returns the large cluster in its normal state: all daemons run, only nodes 1 to 3 are

@@ -8,8 +8,8 @@ import (
 	"net"
 	"syscall"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // reloadSSHD has a node's sshd reload its configuration, and waits for that. While it reloads, it

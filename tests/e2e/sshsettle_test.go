@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rolekey/internal/task"
-	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
+	"rolekey/tests/harness/lab"
 )
 
 // askSettled asks a node what the master asks before it removes an old SSH key.

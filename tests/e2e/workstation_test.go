@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // TestWorkstation: with the configuration that gnt-cluster prints, a machine outside the

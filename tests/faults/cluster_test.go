@@ -20,9 +20,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // fork makes another map, signed by a majority of the voters with stolen keys:

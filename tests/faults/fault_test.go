@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // How a fault is put right.

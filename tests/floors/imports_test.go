@@ -71,7 +71,7 @@ func TestCheckImport(t *testing.T) {
 		{"noded/rootkey", "noded/sshdtest", true, ""},
 		{"noded/rootkey", "noded/sshdtest", false, "support for tests"},
 		{"rpc", "internal/testing/memnet", false, "support for tests"},
-		{"tools/devcluster", "internal/testing/lab", false, ""},
+		{"tools/devcluster", "tests/harness/lab", false, ""},
 		{"rpc", "tests/vcluster", true, "higher floor"},
 		{"tools/ganeti/rolesync", "tests/vcluster", true, ""},
 		{"tools/ganeti/rolesync", "tests/vcluster", false, "support for tests"},

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/example"
+	"rolekey/tests/harness/lab"
 	"rolekey/tests/machines"
 )
 

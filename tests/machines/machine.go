@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/advice"
+	"rolekey/tests/harness/lab"
 )
 
 // Machine is one Debian system.

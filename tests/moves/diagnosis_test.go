@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 const dropCalls = `nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 1811 drop'`

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // rejectAll rejects new connections from some addresses as firewalld does, except to the ports of two sets.

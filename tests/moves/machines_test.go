@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // TestOneMachine lets node4 be a workstation, a copy of node3, and a node behind NAT.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestRoutineYear plays the routine work of a site. Each step announces its promotions, and leaves status

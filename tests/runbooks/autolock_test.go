@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // enableAutolock gives olga a recipient key and turns autolock on. It returns the private key.

@@ -11,8 +11,8 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // TestBackup makes backups with the real commands: to a file and to a pipe, on

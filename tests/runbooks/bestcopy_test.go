@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestBackupIsTheBestCopy: the only candidate loses raft.db, makes a backup, and restarts.

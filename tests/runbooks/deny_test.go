@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // session is an SSH session of a person.

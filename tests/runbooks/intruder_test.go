@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // TestBrokenCandidate: an intruder copied the whole disk of a candidate. After the

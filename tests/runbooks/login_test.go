@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // operator is the administrator who follows the runbooks, with the private SSH keys.

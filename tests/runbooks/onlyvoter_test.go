@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestG3HostileMasterOfTwoCandidates: the intruder's machine boots with its disk after the recovery

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // keypair makes an SSH key, and brings the public half to root's home on the master.

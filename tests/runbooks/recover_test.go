@@ -7,7 +7,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestLostMajority: two of three voters are gone with their disks.

@@ -8,7 +8,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestNewRecoveryKey: the key that the runbook makes recovers the cluster when its

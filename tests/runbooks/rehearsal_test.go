@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 const restoreCommand = "gnt-cluster restore cluster.backup --identity age.key --node-name node3.example </dev/null "

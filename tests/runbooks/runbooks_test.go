@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // TestLostMaster: the machine of the master dies, and returns with an empty disk.

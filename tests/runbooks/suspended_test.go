@@ -8,8 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/lab"
 )
 
 // wantOutput waits until a command, run without a terminal, has this exit code and says all of the texts.

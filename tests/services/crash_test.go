@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // pair returns nil if the files of a grant belong together.

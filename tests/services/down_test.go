@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/lab"
 )
 
 // TestFailedReload: a reload that fails is reported and repeated until it works, also by a

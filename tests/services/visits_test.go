@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // visitLimit bounds one connection.

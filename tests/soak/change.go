@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // patience is the time limit for the cluster to get a master.

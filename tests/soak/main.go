@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // pool is the number of candidates. One more than that comes and goes. It gets no vote, so

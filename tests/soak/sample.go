@@ -16,8 +16,8 @@ import (
 
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 // figure is one thing that must not grow.

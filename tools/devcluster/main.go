@@ -1,5 +1,5 @@
 // Command devcluster runs a Rolekey cluster on this machine, with real daemons, one sshd for each node,
-// and network partitions. Package internal/testing/lab does the work.
+// and network partitions. Package tests/harness/lab does the work.
 //
 // The exit code is 0 on success, 1 on failure, 5 if no cluster is running in the directory, and 77 if
 // the kernel does not allow the network partition. The subcommand exec exits with the code of the
@@ -13,7 +13,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 	"rolekey/tools/programs/devcluster"
 )
 

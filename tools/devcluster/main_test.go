@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"rolekey/internal/monitor"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/lab"
 	"rolekey/tools/programs/devcluster"
 )
 

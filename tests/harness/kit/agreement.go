@@ -8,8 +8,8 @@ import (
 
 	"rolekey/internal/monitor"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/lab"
 )
 
 // WantAgreement waits until the master's status, page and metric show a failure. It returns the

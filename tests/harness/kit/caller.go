@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // callLimit is the time limit for a call and for opening a connection.

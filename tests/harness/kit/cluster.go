@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/harness/advice"
+	"rolekey/tests/harness/lab"
 )
 
 // Cluster is a running cluster, with shorter ways to ask it.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // tail is how many lines of each log are worth reading.

@@ -18,9 +18,9 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/seal"
+	"rolekey/tests/harness/lab"
 )
 
 // Loot is what root of a node can copy from its disk: attackers (b), (c) and

@@ -10,7 +10,7 @@ import (
 	"net/http"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // RAPI speaks to a node's masterd on its socket, as the commands do, without

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 // World is a cluster as one test uses it. The methods of Cluster return errors; those of World end

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/lab"
 )
 
 //testsum:alone these tests start real daemons

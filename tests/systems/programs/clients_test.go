@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 	"rolekey/tests/machines"
 )
 

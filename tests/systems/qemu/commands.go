@@ -14,8 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/lab"
 )
 
 // connect logs in as soon as sshd allows it.

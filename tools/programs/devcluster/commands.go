@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 )
 
 func upCommand(dir *string) *cobra.Command {

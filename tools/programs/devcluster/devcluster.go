@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/testing/lab"
+	"rolekey/tests/harness/lab"
 	"rolekey/tools/help"
 )
 
