@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestSharedAccount runs the manual's playbook for machines where root never logs in.

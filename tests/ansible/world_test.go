@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/tests/ganeti"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // switchHooks sets the mode of Rolekey's hooks. Ganeti skips a hook that is not executable.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tests/ganeti"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // ansibleSettings are the fastest without other plugins: all nodes at once, no search for Python, no

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

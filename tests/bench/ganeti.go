@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/tests/ganeti"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // operation is one row of the comparison with Ganeti.

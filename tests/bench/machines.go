@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/tests/ganeti"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // comparedNodes is the usual size of the clusters that are compared.

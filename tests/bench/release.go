@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/upgrade"
 )
 

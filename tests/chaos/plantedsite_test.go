@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
-	debian "rolekey/tests/machines"
+	debian "rolekey/tests/harness/machines"
 )
 
 // plantedSite is three candidates and a regular node under systemd. Trials use it one after another.

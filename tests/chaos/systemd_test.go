@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/tests/chaos/judge"
-	debian "rolekey/tests/machines"
+	debian "rolekey/tests/harness/machines"
 	"rolekey/tests/upgrade"
 )
 

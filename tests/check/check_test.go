@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // installGaneti stands for Ganeti's package. Its daemons do not run.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // guard is a program that blocks the addresses of clients whose logins fail.

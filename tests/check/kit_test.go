@@ -8,7 +8,7 @@ import (
 
 	"rolekey/rpc"
 	"rolekey/tests/harness/lab"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const initCluster = "rolekey cluster init c.example.com --no-recovery-key"

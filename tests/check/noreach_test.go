@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/rpc"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // cureWithoutReach: in a cluster whose nodes do not log in to each other, verify and noded check still

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // accountChapters are the sections of shared-account.rst that have commands.

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //testsum:alone these tests start real daemons

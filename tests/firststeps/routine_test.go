@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 var (

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/tests/harness/lab"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //go:embed prepare.sh

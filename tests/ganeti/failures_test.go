@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestAdoptDemoteRelease is the part that CI runs.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

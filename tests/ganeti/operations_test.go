@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // reachWrongMachine has Ganeti run a command on node4, while node3 answers at that node's address.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestRecovery: Ganeti's keys are no emergency keys, Ganeti's roles decide who returns after a recovery,

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/task"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //go:embed site.yml

@@ -3,7 +3,7 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/lab"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

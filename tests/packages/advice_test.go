@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/example"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const nginxGrants = `[authority.web]

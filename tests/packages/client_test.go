@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestClientPackage: an ordinary user of a workstation administers a cluster, and nothing else runs

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 //testsum:long these tests start real daemons

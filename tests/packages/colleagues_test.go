@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestG4ColleaguesKeepWorking: removals and demotions give no false alarm, and end no connection of a

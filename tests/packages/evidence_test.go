@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // fault has the commands that disturb a source of evidence, and that repair it.

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const (

@@ -3,7 +3,7 @@ package packages
 import (
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestG4GapsAreExplained has a machine of its own, because systemd accepts only 50 connections in 30 s at

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // site is a node on which alice works while one person after another is removed.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 // leave: root has no key but those of the administrators. They outlast leave, destroy and purge,

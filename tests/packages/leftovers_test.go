@@ -8,7 +8,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestWorkSurvivesHarmlessChanges: neither the replacement of one's own key nor a node's maintenance leaves

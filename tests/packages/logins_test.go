@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestG4Logins: within its unit, noded identifies connections by the journal, ends what a removed

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // Commands that change the units of sshd and journald, and that undo all such changes.

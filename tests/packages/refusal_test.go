@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // showInstallation prints what a refused upgrade must leave as it is.

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/upgrade"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 // remove: without the package the machine stays a node, and says so. Its administrator can log in,

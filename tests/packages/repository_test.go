@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 // TestServicesLoadFiles: noded, within the limits of its unit, has the real systemd restart and

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 // units: the limits of the units keep the daemons from nothing that they have to do.

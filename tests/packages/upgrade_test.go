@@ -3,8 +3,8 @@ package packages
 import (
 	"testing"
 
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 // higher makes a package with a higher version of the one that is installed, /root/higher.deb.

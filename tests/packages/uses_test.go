@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // useSite is a cluster in which revoked keys are used on the regular node node3.

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/upgrade"
 )
 

@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/example"
+	debian "rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	debian "rolekey/tests/machines"
 )
 
 // TestNginxGuide follows the walk-through of docs/grants.rst as printed, on Debian 13 with the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // FoundCluster creates the cluster by the commands that the package prints.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // RevokePerson checks that a person's removal ends her session on the second machine, and that her

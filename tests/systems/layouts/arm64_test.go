@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // installARM64 installs the host's package, and has node2 run both daemons for arm64 under qemu-user.

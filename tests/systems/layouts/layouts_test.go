@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/checkout"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // rhel has sshd.service and no ssh.service, enables no new unit, and has a read-only /root without .ssh.

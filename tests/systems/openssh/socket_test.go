@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // onDemand leaves the port to the unit ssh.socket of the system.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/tests/harness/lab"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // program is a row of the table, with its own client.

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // silentClients are the programs that open no file when they are reloaded.

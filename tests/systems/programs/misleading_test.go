@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // TestMisleadingUnits runs units that look healthy to systemd although their programs keep former

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 const renew = "gnt-cluster renew-crypto --new-service-authorities"

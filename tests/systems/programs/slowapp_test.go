@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/agreement"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 )
 
 // appUnit has systemd's default type, so it is active long before it serves.

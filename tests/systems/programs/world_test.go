@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/machines"
 )
 
 //testsum:alone these tests start real daemons

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/rpc"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/systems/qemu"
 )
 

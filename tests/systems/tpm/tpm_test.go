@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/machines"
+	"rolekey/tests/harness/machines"
 	"rolekey/tests/systems/qemu"
 )
 
