@@ -17,8 +17,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
+	"rolekey/tests/harness/memnet"
 )
 
 // TestImpostorsAreNotCalled: the client refuses every server except the one that

@@ -12,8 +12,8 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
+	"rolekey/tests/harness/memnet"
 )
 
 // runWithRestedServer runs a test several times in virtual time, each at another moment of the

@@ -13,8 +13,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
+	"rolekey/tests/harness/memnet"
 )
 
 // stage is node 4 on a network in memory, for a synctest bubble.

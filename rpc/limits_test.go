@@ -16,8 +16,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
+	"rolekey/tests/harness/memnet"
 )
 
 // TestBadCertificatesEndTheHandshake: an invalid certificate ends the handshake,

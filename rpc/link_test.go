@@ -11,8 +11,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
+	"rolekey/tests/harness/memnet"
 )
 
 // TestAbandonedCallDoesNotArriveLater: once the client has closed a connection that brought no

@@ -16,8 +16,8 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/memnet"
 )
 
 const latency = time.Millisecond

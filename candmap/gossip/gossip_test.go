@@ -12,7 +12,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
+	"rolekey/tests/harness/memnet"
 )
 
 //testsum:norace thousands of goroutines in virtual time can crash the detector

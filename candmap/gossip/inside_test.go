@@ -24,7 +24,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/memnet"
+	"rolekey/tests/harness/memnet"
 )
 
 func TestMailboxIsNewestFirst(t *testing.T) {

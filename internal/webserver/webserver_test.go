@@ -23,7 +23,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/http2"
 
-	"rolekey/internal/testing/memnet"
+	"rolekey/tests/harness/memnet"
 )
 
 var (

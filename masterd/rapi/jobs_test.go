@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/memnet"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/memnet"
 )
 
 // mine makes connections of the in-memory network ones of this user.

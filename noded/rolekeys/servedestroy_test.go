@@ -16,9 +16,9 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/memnet"
 )
 
 func issueCertificate(t *testing.T, ca *pki.CA, kind pki.Kind, n int) *tls.Certificate {

@@ -70,7 +70,7 @@ func TestCheckImport(t *testing.T) {
 		// Support for tests.
 		{"noded/rootkey", "noded/sshdtest", true, ""},
 		{"noded/rootkey", "noded/sshdtest", false, "support for tests"},
-		{"rpc", "internal/testing/memnet", false, "support for tests"},
+		{"rpc", "tests/harness/memnet", false, "support for tests"},
 		{"tools/devcluster", "tests/harness/lab", false, ""},
 		{"rpc", "tests/vcluster", true, "higher floor"},
 		{"tools/ganeti/rolesync", "tests/vcluster", true, ""},

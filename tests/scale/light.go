@@ -18,11 +18,11 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/memnet"
 	"rolekey/noded/mapsync"
 	"rolekey/noded/reach"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/memnet"
 )
 
 // light is a node that consists of noded's parts for maps, calls and gossip.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/testing/memnet"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/memnet"
 	"rolekey/tests/vcluster"
 )
 

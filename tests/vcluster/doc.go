@@ -4,7 +4,7 @@
 // off, paused or killed at an exact moment.
 //
 // Both daemons, TLS, raft, memberlist and the files on disk are real. The network
-// (internal/testing/memnet), the unix sockets and the clock are simulated. There is no sshd; the
+// (tests/harness/memnet), the unix sockets and the clock are simulated. There is no sshd; the
 // tests only check its files.
 //
 // Create, use and close a Cluster inside one bubble, only from its main goroutine.

@@ -22,12 +22,12 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/memnet"
 	"rolekey/masterd"
 	"rolekey/noded"
 	"rolekey/noded/sshd"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/memnet"
 )
 
 // restartPause is how long a daemon that failed stays down, as under systemd.

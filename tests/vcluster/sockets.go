@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/memnet"
+	"rolekey/tests/harness/memnet"
 )
 
 // sockets are a node's unix sockets, simulated in memory, because a goroutine that waits for
