@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
 	debian "rolekey/tests/harness/machines"
+	"rolekey/tests/harness/pendingtest"
 )
 
 // plantedSite is three candidates and a regular node under systemd. Trials use it one after another.

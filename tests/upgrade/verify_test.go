@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"rolekey/internal/testing/pendingtest"
+	"rolekey/tests/harness/pendingtest"
 )
 
 // wantCleanVerify waits until no work is pending, and runs verify once. It must succeed and print

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"rolekey/internal/report/pending"
-	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/pendingtest"
 )
 
 // checkNothingPending returns nil if the daemons that run have no pending work.
