@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"rolekey/tests/kit/promql"
+	"rolekey/tests/harness/promql"
 )
 
 // TestAlertsNameNoProgramOfGaneti: all sites use the same files, and beside Ganeti a gnt-node from an

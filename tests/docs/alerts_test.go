@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit/promql"
+	"rolekey/tests/harness/promql"
 )
 
 // TestAlertsSayWhatToDo: each alert has a name of its own, says what is wrong, and what

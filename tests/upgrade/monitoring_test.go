@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/tests/kit/promql"
+	"rolekey/tests/harness/promql"
 )
 
 // fetchPage prints a page of a daemon; a minimal system has no other client for HTTP.

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/statuspage"
-	"rolekey/tests/kit/promql"
+	"rolekey/tests/harness/promql"
 )
 
 // readJSON decodes an answer of masterd's socket.
