@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/systems/qemu"
+	"rolekey/tests/harness/qemu"
 )
 
 // The rule of the documentation lets chronyd read its grant, in both generations of the files.

@@ -9,7 +9,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/systems/qemu"
+	"rolekey/tests/harness/qemu"
 )
 
 // node is the only node of a cluster, whose administrator alice has her key in /root/alice.

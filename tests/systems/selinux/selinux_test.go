@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/example"
-	"rolekey/tests/systems/qemu"
+	"rolekey/tests/harness/qemu"
 )
 
 //testsum:alone these tests start real daemons

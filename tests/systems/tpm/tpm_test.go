@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/systems/qemu"
+	"rolekey/tests/harness/qemu"
 )
 
 //testsum:alone these tests start real daemons

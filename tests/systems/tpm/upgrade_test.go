@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/systems/qemu"
+	"rolekey/tests/harness/qemu"
 )
 
 // buildReleased builds the package of release 0.2.0 with that release's own Makefile.
