@@ -3,7 +3,7 @@ package blocklist
 import (
 	"testing"
 
-	"rolekey/internal/testing/rollbacktest"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/rollbacktest"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 // Releases before 0.3.0 lack some options of init. The file has those only if root gave them.

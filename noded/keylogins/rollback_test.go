@@ -3,7 +3,7 @@ package keylogins
 import (
 	"testing"
 
-	"rolekey/internal/testing/rollbacktest"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 // Release 0.10.0 is the first that reads the file. Earlier ones ignore it.

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/rollbacktest"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 // releasedRecord is logins.json as releases 0.4.0 and 0.5.0 know it.

@@ -3,8 +3,8 @@ package mapsync
 import (
 	"testing"
 
-	"rolekey/internal/testing/rollbacktest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 func TestOlderReleasesReadOverruled(t *testing.T) {

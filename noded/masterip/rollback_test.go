@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/rollbacktest"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {

@@ -3,7 +3,7 @@ package units
 import (
 	"testing"
 
-	"rolekey/internal/testing/rollbacktest"
+	"rolekey/tests/harness/rollbacktest"
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {
