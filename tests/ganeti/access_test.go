@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 const (

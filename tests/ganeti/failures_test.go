@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 const release = "rolekey ganeti release"

@@ -3,7 +3,7 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 func (w *world) refuseSettings(t *testing.T) {

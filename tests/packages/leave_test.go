@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // leave: root has no key but those of the administrators. They outlast leave, destroy and purge,

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // remove: without the package the machine stays a node, and says so. Its administrator can log in,

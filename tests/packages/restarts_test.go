@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // TestServicesLoadFiles: noded, within the limits of its unit, has the real systemd restart and

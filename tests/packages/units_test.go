@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // units: the limits of the units keep the daemons from nothing that they have to do.

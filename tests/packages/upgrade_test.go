@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // higher makes a package with a higher version of the one that is installed, /root/higher.deb.

@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // prepareWorkstation makes the keys. ssh offers alice's, except to a machine that has a file in

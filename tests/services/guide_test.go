@@ -9,7 +9,7 @@ import (
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/example"
 	debian "rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 // TestNginxGuide follows the walk-through of docs/grants.rst as printed, on Debian 13 with the

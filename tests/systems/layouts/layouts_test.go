@@ -9,7 +9,7 @@ import (
 
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 //testsum:alone these tests start real daemons

@@ -13,7 +13,7 @@ import (
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/machines"
-	"rolekey/tests/internal/scenario"
+	"rolekey/tests/harness/scenario"
 )
 
 //testsum:alone these tests start real daemons
