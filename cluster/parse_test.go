@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // parsers has the parser of each text form. The table, property and fuzz tests

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // modelRecord is what the model knows about a record: which key is bound to it, and

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // lockOf returns the lock key whose bytes have all the same value.

@@ -15,7 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // lockout is a node with a bad disk, a configuration manager that interferes, and a

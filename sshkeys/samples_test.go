@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // parseWithMatch returns the configuration of an sshd that prints the given settings, and has Match lines

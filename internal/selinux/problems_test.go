@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // tests/systems/selinux runs the rest of the package on a kernel with SELinux.

@@ -9,9 +9,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 var modelPeople = []string{"alice", "bob", "carol"}

@@ -12,8 +12,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // submit proposes a job with this name.

@@ -13,11 +13,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // TestG4RevocationFitsEveryState: whatever a node is called and has, whatever

@@ -6,9 +6,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func TestNextHandover(t *testing.T) {

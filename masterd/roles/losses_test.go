@@ -12,10 +12,10 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients/keytest"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 //testsum:norace the package starts no goroutines

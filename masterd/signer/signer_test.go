@@ -13,10 +13,10 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func TestG3SignsWhatItsOwnLogYields(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func TestKeyCommentsNeedTheirLevel(t *testing.T) {

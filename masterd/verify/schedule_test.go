@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // TestScheduleKeepsItsBounds: every attempt is made once, and the limits of simultaneous

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/noded/sshfiles"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func TestExplainSharing(t *testing.T) {

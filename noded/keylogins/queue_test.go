@@ -15,9 +15,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/noded/system"
 	"rolekey/rpc"
+	_ "rolekey/tests/harness/seeded"
 )
 
 var booted = time.Date(2027, 1, 6, 0, 0, 0, 0, time.UTC)

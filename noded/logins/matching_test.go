@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // listAssignments returns all ways to give the logins files of their own; -1 is no file.

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 var (

@@ -15,14 +15,14 @@ func TestPropertyTestsAreSeeded(t *testing.T) {
 			switch path := imported.Path.Value; {
 			case path == `"pgregory.net/rapid"` && s.test:
 				random[s.pkg] = true
-			case path == `"rolekey/internal/testing/seeded"`:
+			case path == `"rolekey/tests/harness/seeded"`:
 				seeded[s.pkg] = true
 			}
 		}
 	}
 	for pkg := range random {
 		if !seeded[pkg] {
-			t.Errorf("%s has property tests, and must import internal/testing/seeded", pkg)
+			t.Errorf("%s has property tests, and must import tests/harness/seeded", pkg)
 		}
 	}
 	if len(random) == 0 {

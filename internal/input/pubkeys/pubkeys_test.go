@@ -19,7 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 //testsum:norace the package starts no goroutines

@@ -14,7 +14,7 @@ import (
 
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/recipients/keytest"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func newAge(t *testing.T) *age.X25519Identity {

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 var berlin = time.FixedZone("CET", 3600)

@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // disk is a file that fails or blocks on request.

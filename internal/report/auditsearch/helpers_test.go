@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/report/audit"
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // failer is a *testing.T or a *rapid.T.

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "rolekey/internal/testing/seeded"
+	_ "rolekey/tests/harness/seeded"
 )
 
 func TestMissingMembersFailClosed(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	_ "rolekey/tests/harness/seeded"
 )
 
 // TestRotationsCutNobodyOffAndEnd: in whatever order nodes follow, roles are lost and masters

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/rapi/wire"
+	_ "rolekey/tests/harness/seeded"
 	"rolekey/tools/ganeti"
 )
 
