@@ -10,8 +10,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	_ "rolekey/tests/harness/seeded"
+	"rolekey/tests/harness/suite"
 )
 
 // split is a cluster whose voters 1 to 3 were replaced by 4 to 6. A node that was away

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // players is the number of nodes. Their keys have the numbers 1 to 12. The recovery keys

@@ -12,9 +12,9 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/masterip"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // wires is a machine's kernel, as far as it has addresses.

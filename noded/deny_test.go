@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 func TestMayBeDenied(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4OlderViewIsNotWrittenLast: whoever looks after authorized_keys while a

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"

@@ -17,11 +17,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4SessionsAfterCrash: a node crashes after it wrote authorized_keys and the

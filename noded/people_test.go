@@ -14,11 +14,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -14,11 +14,11 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // scopeNode is a regular node with a real sshd. Alice is root everywhere, and dana has a scope.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // asks makes noded ask sshd, which answers with the text.

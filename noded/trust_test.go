@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // longSleep is more than the trust period.

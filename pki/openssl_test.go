@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestOpenSSLVerifies: clients of the remote API use OpenSSL. It must accept the

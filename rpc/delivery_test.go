@@ -18,8 +18,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/pki"
+	"rolekey/tests/harness/suite"
 )
 
 func TestDeliveryReadsBack(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // askable returns an sshd that answers questions here, even if this machine has no

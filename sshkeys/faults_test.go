@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // faultFS is this machine's file system. Any operation on it can be made to fail.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 func testFile(t *testing.T) File {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 func host(name string, port uint16, addrs ...string) Host {

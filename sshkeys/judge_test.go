@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // admits reports whether sshd, according to its manual, accepts a key from an

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // quickFile is testFile in a place where syncing costs nothing, for tests with many

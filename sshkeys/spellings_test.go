@@ -20,7 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // spell returns a key with another name before the blob, and with changes in the blob's fields.

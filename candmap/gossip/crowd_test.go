@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // After a new map all nodes change their metadata. In a large cluster that must not hold up

@@ -13,7 +13,7 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // The tests in this file run one real node in a cluster of the largest size. They play the other

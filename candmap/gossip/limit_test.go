@@ -8,7 +8,7 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // A message of MaxMessage bytes fits into a packet and is read. The receiver refuses a message that is

@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // freePort returns a port that is free for TCP and UDP on an address.

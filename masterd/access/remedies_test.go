@@ -12,10 +12,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // findRemedy returns the remedy of bob's only entry after node 4 has sent a report.

@@ -15,11 +15,11 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
+	"rolekey/tests/harness/suite"
 )
 
 // gpg runs GnuPG with a home folder of its own.

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // crashDir is the variable that turns the test binary into a process that stores data

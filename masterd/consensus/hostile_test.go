@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // hostile3 runs f with two voters and a third one that only f speaks for.

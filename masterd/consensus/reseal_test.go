@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // written returns stores with a snapshot, log entries and stable values.

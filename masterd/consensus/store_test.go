@@ -16,8 +16,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 var testCluster = cluster.NewUUID()

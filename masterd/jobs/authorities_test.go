@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const (

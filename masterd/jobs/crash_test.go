@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestReportTooLargeForOneEntry must not end the master, who would begin the

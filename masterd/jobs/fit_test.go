@@ -13,11 +13,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	_ "rolekey/tests/harness/seeded"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4RevocationFitsEveryState: whatever a node is called and has, whatever

@@ -12,11 +12,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // lockSide is how a machine locks its data.

@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const (

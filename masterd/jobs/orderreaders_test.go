@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/services/rotation"
 	"rolekey/masterd/services/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 const demote3 = `"master_candidate":false,"auto_promote":true`

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 func renew(fields string) string { return `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO",` + fields + `}` }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
+	"rolekey/tests/harness/suite"
 )
 
 // A copy would come to differ from the served file. Some tools, such as sed -i, replace a link by a

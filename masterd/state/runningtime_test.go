@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 const farAhead = 400 * 24 * time.Hour

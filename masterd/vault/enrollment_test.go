@@ -16,11 +16,11 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/seal/tpm"
 	"rolekey/seal/tpm/tpmtest"
+	"rolekey/tests/harness/suite"
 )
 
 var (

@@ -15,9 +15,9 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // people can unlock candidates.

@@ -16,11 +16,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 func layout(t *testing.T) paths.Layout {

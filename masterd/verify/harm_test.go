@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestAdviceForCopySparesTheKeyInUse runs the advice for a true copy and for a hard link.

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 func newKeyFile(t *testing.T, m *Machine) sshkeys.File {

@@ -11,9 +11,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/hookstest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 func direct(f func() error) error { return f() }

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/suite"
 )
 
 // copyAsSSH copies a program to a file with the name ssh.

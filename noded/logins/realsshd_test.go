@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // The addresses from which the sessions of these tests come.

@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/suite"
 )
 
 // newSweeper returns Sessions for the port of l, or for port 22.

@@ -15,10 +15,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // realLogin logs in with the ssh program and the drop-in for these keys.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // changes is a change of everything at once.

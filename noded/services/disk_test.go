@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSmallDisk: on a full disk, and on one that is read-only, a grant keeps the files that it

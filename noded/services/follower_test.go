@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestGrantsArrive: one of each kind, by two calls to the master. After that it is quiet.

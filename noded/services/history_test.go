@@ -11,8 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/pki/services"
+	"rolekey/tests/harness/suite"
 )
 
 // events are what can happen to a cluster and to a node.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // others are things that somebody else may do to a grant, by hand or with an old backup. $V is

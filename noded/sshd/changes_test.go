@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSettingsEndWithTheirInputs asks a real sshd. The settings are read again after each change, and

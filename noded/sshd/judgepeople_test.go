@@ -14,9 +14,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 func newPublicKey(t *testing.T, kind string, bits int) cluster.SSHKey {

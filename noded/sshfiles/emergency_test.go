@@ -15,10 +15,10 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // What the status says about a node's emergency key.

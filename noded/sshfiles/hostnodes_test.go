@@ -11,8 +11,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 func (m *machine) locateKnownHosts() string {

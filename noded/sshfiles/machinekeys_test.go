@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachineKeyIsNoEmergencyKey: a key that only machines hold opens the account, but no person could

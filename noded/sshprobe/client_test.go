@@ -15,9 +15,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // plainClient is a node with Rolekey's files for ssh, and a real sshd for each of node2 and node3.

@@ -16,10 +16,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 // slowSSHD accepts one key, and takes virtual time for each step.

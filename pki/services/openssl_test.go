@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // run runs a program in a folder and returns its output.

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestOpenSSLReadsSubject: organizations are components of their own, and libvirt's demand on the

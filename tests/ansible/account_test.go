@@ -3,9 +3,9 @@ package ansible
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSharedAccount runs the manual's playbook for machines where root never logs in.

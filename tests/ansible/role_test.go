@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 const grants = "[authority.services]\n[grant.web]\nto = ['tag:web']\ncertificate = 'services'\n"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:alone these tests start real daemons

@@ -19,11 +19,11 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:alone these tests start real daemons

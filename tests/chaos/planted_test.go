@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/chaos/judge"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/upgrade"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/suite"
 )
 
 func newScopePlan(seed uint64) *Plan {

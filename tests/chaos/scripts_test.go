@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/suite"
 )
 
 // knownFault is a short script after which a removed person kept access in release 0.2.0.

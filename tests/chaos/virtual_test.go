@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/vcluster"
 )
 

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:alone these tests start real daemons

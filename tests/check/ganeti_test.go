@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // installGaneti stands for Ganeti's package. Its daemons do not run.

@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/promql"
+	"rolekey/tests/harness/suite"
 )
 
 // TestAlertsSayWhatToDo: each alert has a name of its own, says what is wrong, and what

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestClusterAddress: the master's noded holds the address, a restart leaves it

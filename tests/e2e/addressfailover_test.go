@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestFailoverThroughClusterAddress: a failover that is requested at the cluster address gets its answer,

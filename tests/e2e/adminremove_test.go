@@ -11,7 +11,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestHooksVetoRemovalOnTheSocket: DELETE /2/administrators/NAME obeys a script as gnt-cluster

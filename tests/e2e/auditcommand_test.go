@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // awaitAudit repeats "gnt-cluster audit" until it exits with the given code and its output has a match

@@ -18,10 +18,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // asking is the large cluster with ssh_authorize=command for one test.

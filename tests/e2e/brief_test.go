@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // erased matches what does not stay on a terminal: overwritten progress, and escape sequences.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestClusterStatus: status names a dead node once, also after verify has found it, and, when it is

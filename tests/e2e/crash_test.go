@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7KillAtAnyMoment kills daemons while roles change. Whatever the commands report,

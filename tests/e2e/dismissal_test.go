@@ -7,7 +7,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4MachinesDismissedAccount: ben's first key stays in an account that can become root. Root dismisses

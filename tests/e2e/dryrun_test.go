@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // refusedCommands has bad input for every command with --dry-run, except recover, which needs a

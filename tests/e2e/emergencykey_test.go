@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRevokedKeyIsNoEmergencyKey: node5 was installed with the keys of erin, who is removed, and of dave,

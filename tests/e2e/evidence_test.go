@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4MachinesVerdictsNeedCurrentEvidence has a cluster of its own, whose status nobody has read. Bob is

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // TestFailoverUnderLoad moves the master role several times while other roles change. No

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestAdminFound: the command that gnt-cluster admin found prints works as it is, and verify

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7MachinesFullDiskOfVoter fills the disk of one of three voters. The status says so while

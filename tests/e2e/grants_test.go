@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG10GrantsNeedRoot: whoever has all rights in the remote API gives no node a secret, neither

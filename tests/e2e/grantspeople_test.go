@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestPersonFetchesGrant: erin renews by the URL of a former master. When the commands that take

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4RunningSessionsEnd: the open SSH sessions of a candidate end when it loses its

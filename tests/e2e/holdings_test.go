@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestHoldingsEndWithAccess: in his own SSH session, bob makes a join token and two users of the remote

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the

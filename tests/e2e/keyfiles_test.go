@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 func (w *world) readKeys(n lab.Node) string {

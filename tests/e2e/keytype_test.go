@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesSSHDThatRefusesKeyType: the commands that introduce a key heed the sshd of node3, as it is

@@ -12,8 +12,8 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // listedNotice is the severity that wantKnown expects of a notice.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // TestStatusKeepsWhatVerifyFound: a stray copy of a candidate's key stays in the status when the jobs

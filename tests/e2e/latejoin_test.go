@@ -10,8 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4MachinesFindKeysRevokedBeforeTheJoin: node3 joins again, and has then never seen the keys of a

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4LongestName: every change of role works for a node with the longest possible

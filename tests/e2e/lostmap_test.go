@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4RevokedKeyStaysOutAfterRestart: a node enforces a removal that its disk does not keep, and

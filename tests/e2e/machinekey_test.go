@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // wantMachineKey checks which credentials a command lists of a key of node5 on node4, and returns their IDs.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // TestNodeCommands tests the administration of nodes except for roles.

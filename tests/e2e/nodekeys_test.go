@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4MachinesCopiesOfANodesKey: node3 has copies of root's key file from the time when node2 was a

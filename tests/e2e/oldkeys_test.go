@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesOldKeys uses real logins to check what commands say about the keys that they

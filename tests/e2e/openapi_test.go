@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/openapitest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestOpenAPIOfACluster: what real daemons answer is as openapi.yaml describes it.

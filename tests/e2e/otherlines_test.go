@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // cloudInit has the options that cloud-init gives to root's keys with disable_root, without

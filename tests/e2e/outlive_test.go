@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesGanetiClientOutlivesMaster: a script with Ganeti's own client uses the cluster

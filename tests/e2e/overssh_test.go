@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestCommandAndCopyfile: from the master to all nodes by real ssh, with the key

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 // makeProfile gives a new administrator a profile for the master's remote API. It returns the start of a

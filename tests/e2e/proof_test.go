@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4DemotionIsProved: the command sees a line that was added just before it, and a repeated

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRAPI: a user with a password and an administrator with a certificate use the

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesRevokedRecipient follows a key that is both a login and the only recipient key of a cluster

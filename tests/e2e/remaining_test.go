@@ -13,9 +13,9 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and

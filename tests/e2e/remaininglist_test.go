@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // readRemaining runs a command with --json, and returns its list of remaining access.

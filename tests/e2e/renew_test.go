@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // While keys are replaced every node is called so often, and every permitted

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // certParts are the renewals that replace certificates of nodes.

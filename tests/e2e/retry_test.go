@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRetryWithUUID: curl repeats a request whose ID is a UUID, and gets the job of its first attempt.

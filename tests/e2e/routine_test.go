@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // TestStatusDuringRoutineWork runs gnt-cluster status in a loop during a removal, a promotion and a

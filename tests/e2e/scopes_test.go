@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4ScopedRoot: dana logs in to the tagged node and to no other. When the command that takes the

@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesSessionsEndAnywhere: the sessions of a node that lost its role end

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // awaitAuthorize switches how sshd learns the keys, and waits until a node follows.

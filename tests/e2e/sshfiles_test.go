@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG8OthersRewriteFiles: whatever others do to root's files on a node, the

@@ -3,8 +3,8 @@ package e2e
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesVerdictFollowsGroups: root leaves and rejoins the group that sshd allows, while sshd's

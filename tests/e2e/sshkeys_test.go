@@ -16,9 +16,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // keyed is the large cluster, whose SSH keys are handled as by default again

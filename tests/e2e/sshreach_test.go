@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesReachUnderLogins: ssh_reach changes there and back, with either

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesLostKeyrings: all candidates of a cluster with autolock lose their keyring, and

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7KillAtEveryFsync ends daemons at their Nth attempt to make something

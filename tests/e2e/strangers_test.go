@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // TestStrangersFillNothing: whoever has no login can fill neither the audit log of a

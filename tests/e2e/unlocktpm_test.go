@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/seal/tpm/tpmtest"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachinesUnlockWithTPM: an enrolled node needs nobody after a reboot, whatever has changed its

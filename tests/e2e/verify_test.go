@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // verified is the part of verify's JSON that is looked at.

@@ -21,10 +21,10 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // The weaknesses W1 to W10 were measured on a real Ganeti 3.0.2. Each must not

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // TestWorkstation: with the configuration that gnt-cluster prints, a machine outside the

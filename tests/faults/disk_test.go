@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 var (

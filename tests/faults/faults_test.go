@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // suffer puts faults into the cluster, and waits until verify reports exactly these.

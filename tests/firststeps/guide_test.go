@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:alone these tests start real daemons

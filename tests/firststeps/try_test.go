@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // tryChapters are the sections of docs/try.rst, in their order.

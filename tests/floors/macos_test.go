@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // listedPackage is what go list says of a package.

@@ -3,9 +3,9 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/suite"
 )
 
 const (

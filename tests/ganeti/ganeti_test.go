@@ -3,8 +3,8 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestAdoptDemoteRelease is the part that CI runs.

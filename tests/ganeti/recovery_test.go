@@ -3,8 +3,8 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRecovery: Ganeti's keys are no emergency keys, Ganeti's roles decide who returns after a recovery,

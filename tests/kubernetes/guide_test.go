@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // refusedRoot is how a member answers a certificate whose root it does not trust.

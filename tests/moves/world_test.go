@@ -14,11 +14,11 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:alone these tests start real daemons

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 const nginxGrants = `[authority.web]

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestClientPackage: an ordinary user of a workstation administers a cluster, and nothing else runs

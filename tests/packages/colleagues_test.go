@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4ColleaguesKeepWorking: removals and demotions give no false alarm, and end no connection of a

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestWorkSurvivesHarmlessChanges: neither the replacement of one's own key nor a node's maintenance leaves

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // Commands that change the units of sshd and journald, and that undo all such changes.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // showInstallation prints what a refused upgrade must leave as it is.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/upgrade"
 )
 

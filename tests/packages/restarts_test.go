@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/suite"
 )
 
 // TestServicesLoadFiles: noded, within the limits of its unit, has the real systemd restart and

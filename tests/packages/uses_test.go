@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // useSite is a cluster in which revoked keys are used on the regular node node3.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/upgrade"
 )
 

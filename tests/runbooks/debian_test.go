@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/suite"
 )
 
 // prepareWorkstation makes the keys. ssh offers alice's, except to a machine that has a file in

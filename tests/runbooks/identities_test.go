@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/internal/input/recipients/keytest"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 func needPrograms(t *testing.T, names ...string) {

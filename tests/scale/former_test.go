@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/vcluster"
 )
 

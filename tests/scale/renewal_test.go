@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4RenewalDelaysNoRevocation revokes in each phase of a renewal of all certificates. A renewal

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:norace thousands of goroutines in virtual time can crash the detector

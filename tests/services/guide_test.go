@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/example"
 	debian "rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/suite"
 )
 
 // TestNginxGuide follows the walk-through of docs/grants.rst as printed, on Debian 13 with the

@@ -14,8 +14,8 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/kit"
+	"rolekey/tests/harness/suite"
 )
 
 // limit is the time limit of all waits. It is long enough for a busy machine.

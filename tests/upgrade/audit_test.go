@@ -6,7 +6,7 @@ import (
 
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli"
 )
 

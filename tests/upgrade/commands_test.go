@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}

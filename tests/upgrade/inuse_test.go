@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli"
 )
 

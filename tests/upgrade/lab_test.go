@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli"
 )
 

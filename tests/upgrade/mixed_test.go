@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli"
 )
 

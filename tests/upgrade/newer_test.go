@@ -19,10 +19,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/noded/identity"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // misleading matches what must not be said about state of a newer release.

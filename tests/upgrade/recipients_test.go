@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients/keytest"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestStoredKeyThatCrashes: release 0.2.0 stores carol's OpenPGP key, and then its masterds panic

@@ -5,8 +5,8 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // WantAgreement asserts that the master's status, page and metric show a failure within a minute.

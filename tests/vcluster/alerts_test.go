@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rolekey/internal/report/readiness"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMachineInNoClusterRaisesNoAlert evaluates all shipped rules on what both daemons serve before a

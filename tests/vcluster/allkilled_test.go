@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7AllKilledAtOnce: all machines lose power in the moment in which a command reports that a

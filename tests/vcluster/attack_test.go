@@ -14,10 +14,10 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // other returns a candidate that is not the master.

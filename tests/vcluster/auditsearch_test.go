@@ -20,10 +20,10 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // searchAnswer is the answer to a search of the audit logs, or its refusal.

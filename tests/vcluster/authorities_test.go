@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // serviceRoots returns the certificates of the authorities for services that nodes trust.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
+	"rolekey/tests/harness/suite"
 )
 
 // TestFailoverDuringBackoff: a voter has asked for votes in vain, so the master refuses it for a while. A

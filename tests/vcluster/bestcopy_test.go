@@ -13,9 +13,9 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // readAdvice returns the hint with which gnt-cluster status fails on a node.

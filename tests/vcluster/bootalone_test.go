@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4BootAloneRenewsNoLease: a candidate that boots while all others are off has only its stored map,

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // manyStep is a change with several steps, and its expected result.

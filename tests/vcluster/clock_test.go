@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // wrong is how far the clocks are off in these tests: longer than a lease.

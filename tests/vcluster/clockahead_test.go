@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestOnlyVoterWasWrong: the clock of the only voter is wrong while others are to get a vote. They

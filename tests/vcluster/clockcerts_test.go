@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // runIn2020 is Run with three nodes whose clocks can be set back: no map is dated before 2000.

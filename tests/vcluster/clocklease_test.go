@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestOldDateLocksNobodyOut: the only voter starts with an old date. The other nodes keep their

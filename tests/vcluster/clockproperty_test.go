@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // clockRule is a promise that holds whatever the clocks show.

@@ -11,10 +11,10 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // readComparedStatus returns what noded status prints.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG3RestoredDisk gives a voter an old copy of its disk. The voter refuses to take

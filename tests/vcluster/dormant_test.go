@@ -15,12 +15,12 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
 	"rolekey/pki/services"
+	"rolekey/tests/harness/suite"
 )
 
 // putGrants applies a grants file, and fails unless its job reaches all nodes.

@@ -7,7 +7,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRecoverOnlyLooks: a dry run of a recovery does not change a candidate without a majority.

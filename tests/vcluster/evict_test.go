@@ -14,11 +14,11 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // evict does the same as gnt-cluster evict on the node.

@@ -11,10 +11,10 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/noded/system/systemtest"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 func (c *Cluster) fetchGrantsStatus() (status wire.GrantsStatus) {

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // formerVoters are the stolen keys of two of three voters, which have lost the role since.

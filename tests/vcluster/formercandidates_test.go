@@ -13,8 +13,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // returnLost starts the nodes that a recovery has left behind, and waits until they follow the new master.

@@ -9,9 +9,9 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestKnownSecretOfUnitWithoutProcess: the unit is active without a process, like wg-quick@, and an

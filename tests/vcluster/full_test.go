@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7FullDisk demotes a voter while another one cannot write. The two remaining voters

@@ -9,8 +9,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // routeSeed is a call of a method. routeFuzzer.expand explains the words with a dollar sign.

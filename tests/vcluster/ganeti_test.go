@@ -16,11 +16,11 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // callAsSync sends a request to the master's socket as "rolekey ganeti sync" does.

@@ -20,10 +20,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
+	"rolekey/tests/harness/suite"
 )
 
 // laptop has the administrator's certificate of a person.

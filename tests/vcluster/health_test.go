@@ -14,13 +14,13 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/statuspage"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/statuspage"
 	"rolekey/tests/harness/promql"
+	"rolekey/tests/harness/suite"
 )
 
 // readJSON decodes an answer of masterd's socket.

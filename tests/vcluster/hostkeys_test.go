@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // newHostKey replaces the host key of the node's sshd, and returns the new one.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const (

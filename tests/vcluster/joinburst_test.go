@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/internal/task"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestJoinsAtOnce: a node gets fewer maps than nodes join, and in the end knows all of them. A removal

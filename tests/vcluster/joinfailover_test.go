@@ -7,9 +7,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // joiner is a new machine with a join token.

@@ -13,11 +13,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG5RecoveryKeepsFilesOfUnknownGrants: the recovered state has no grants, because all were

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 func (c *Cluster) countKeylessPulls() int {

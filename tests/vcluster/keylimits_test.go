@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/roles"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4KeyReturnsWithLimits: the offline node 5 has missed dana's removal, and her key returns under another name.

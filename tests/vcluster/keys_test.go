@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // clean returns nil if the node's disk contains no files of a candidate.

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // TestKnownSecretNoticeRaisesNoAlarm: a regular node that holds a secret is set offline.

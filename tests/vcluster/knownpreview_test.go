@@ -7,8 +7,8 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRenameAndReaddAnnounceKnownSecret: a grant selects a regular node by its name.

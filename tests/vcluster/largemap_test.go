@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 // fillMap adds as many people and keys as the cluster takes.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // TestLaterLineReachesStatus: a revoked key returns just after a command has asked the nodes. Monitoring

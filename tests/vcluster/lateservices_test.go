@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSilentNodeHasTheEndsOfItsLeases: the node has confirmed the newest map, so a job that makes no

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // following returns nil when the keyrings of all candidates follow the state.

@@ -24,12 +24,12 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 )
 
 // Autolock returns the change that locks or unlocks the candidates' disks.

@@ -8,8 +8,8 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG9RecoverLocked: the last candidate was switched off, so somebody must unlock it before

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // checkSSHKeysInMemory returns nil if autolock is on, and each candidate has an SSH key but no key file.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // TestLoginsStayInMemory: the logins of verify never reach this machine's network.

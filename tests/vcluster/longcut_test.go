@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // halfYear is far longer than the trust period.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // wantFileFault checks that verify reports a file.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // loseRoster is what a power failure can do soon after a change: the map is on the disk, and the

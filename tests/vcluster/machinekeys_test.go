@@ -14,8 +14,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // giveMachineKey gives root on a node a default key that another node accepts.

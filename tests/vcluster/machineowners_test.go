@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG4SuccessorHasTheMachineKey: root's key is copied to the machine that replaces node 4 at another

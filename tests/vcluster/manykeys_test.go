@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // appendStrangers adds lines with keys that the cluster does not know to root's key file.

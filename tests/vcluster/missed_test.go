@@ -10,10 +10,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/renewtest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7VoterMissedRenewal: voters are down while keys or certificates are replaced. When they

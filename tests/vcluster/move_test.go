@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // elsewhere is another address for a node.

@@ -9,11 +9,11 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRenameCausesOnlyNotices: the certificate with the old name is revoked after the unit's restart. No

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 func changeReach(r cluster.SSHReach) Change { return Change{ID: opcode.ClusterSetParams, Reach: r} }

@@ -3,7 +3,7 @@ package vcluster
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG3OldMasterReturns puts back the disk of a master that was the only voter, and has lost its role. By

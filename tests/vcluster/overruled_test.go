@@ -9,8 +9,8 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // vouch makes some nodes accept the map in force, as local root does with gnt-cluster command

@@ -20,7 +20,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
@@ -30,6 +29,7 @@ import (
 	"rolekey/noded/system/systemtest"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // parkedLevel is the highest feature level at which the master is parked.

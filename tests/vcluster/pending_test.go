@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"rolekey/internal/report/pending"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/harness/pendingtest"
+	"rolekey/tests/harness/suite"
 )
 
 // checkNothingPending returns nil if the daemons that run have no pending work.

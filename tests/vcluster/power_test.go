@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG8PowerFailure cuts the power of all nodes after changes that rewrite known_hosts and a secret.

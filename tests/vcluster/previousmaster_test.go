@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // replaceMaster moves the master role, and stops the masterd of the old master for a while. It

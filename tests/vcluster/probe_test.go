@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // checkProbe does the same as noded probe, and compares the digest with the certificate on the disk.

@@ -13,12 +13,12 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // The tests in this file need no timing: something stays broken while whole operations follow one another.

@@ -9,9 +9,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // readProof returns the receipt and the summary of a job.

@@ -3,9 +3,9 @@ package vcluster
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7NoVoteOutlivesItsRole: once a command has reported that a voter lost its role, the cluster

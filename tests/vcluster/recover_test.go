@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // recoverable runs a scenario in a cluster that has a recovery key.

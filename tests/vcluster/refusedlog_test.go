@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRefusedLogIsNoDeadDaemon reverts the only voter to a snapshot with the same map, so that it does not

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // wantJobEnd checks the entries that a job has recorded, and whether its command exits with 3.

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // gossipRing returns the digests of the gossip keys on the node's disk.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRequestTwice: a client that got no answer has sent its request again, and the first one arrives, too.

@@ -6,9 +6,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // copyKey adds the present SSH key of the candidate from to the key file of the node to, as

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // soon is the longest time for which a restarted node may be stale.

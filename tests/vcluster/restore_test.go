@@ -14,10 +14,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7RestoreAtEveryStep kills the new machine before each step that writes.

@@ -12,10 +12,10 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // checkStoppedAsCopy returns an error unless masterd runs, and refuses to work because its disk is outdated.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // restoredIn bounds how long a node may be without its SSH files, even if the kernel reports no change.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
+	"rolekey/tests/harness/suite"
 )
 
 var failingReload = systemtest.Unit{FailsReload: true}

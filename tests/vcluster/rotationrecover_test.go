@@ -11,10 +11,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/noded/system/systemtest"
+	"rolekey/tests/harness/suite"
 )
 
 // restoreAfter restores a backup from before some changes on a new machine. The three candidates

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRemovalRoundTrips counts the round trips from the request until the last node refuses. In virtual

@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -19,6 +18,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // routineOptions has a latency that makes each step of a change last for several readings of the status.

@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // cut blocks the links between a node and others, in both directions.

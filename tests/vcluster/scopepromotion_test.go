@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // runToEnd runs one operation as root, and returns its job, which may have failed.

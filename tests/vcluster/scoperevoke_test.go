@@ -14,12 +14,12 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // newDatabaseCrowd returns a cluster in which alice is root everywhere, and dana on the nodes 4

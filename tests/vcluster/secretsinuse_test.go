@@ -10,9 +10,9 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // wantEntries returns the entries with a reason. There must be one for each text, with that text.

@@ -17,10 +17,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/pki/services"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // offered is what the nodes get in these tests.

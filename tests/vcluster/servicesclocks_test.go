@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // TestServicesHealAfterJumpAhead: all clocks jump beyond the certificates' lifetime, and back.

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system"
 	"rolekey/noded/system/systemtest"
+	"rolekey/tests/harness/suite"
 )
 
 // behaviour says when a simulated service reads its files.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 func TestNoEndIsPromisedForASlowClock(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestW10StrangersDelayNobody: a candidate's call does not wait until silent strangers are cut off.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // sweepVariable selects cases of the sweep: a part such as "1/4", or the names of cases. Kinds of faults

@@ -20,10 +20,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 // putTeam sends a list of administrators to the master, as gnt-cluster admin apply does.

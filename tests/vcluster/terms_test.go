@@ -20,9 +20,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7LastTerm: for a second, root on one voter claims the highest possible term in each

@@ -13,13 +13,13 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/noded/system"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 const (

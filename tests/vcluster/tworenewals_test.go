@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
+	"rolekey/tests/harness/suite"
 )
 
 // TestG7TwoRenewals: a node whose addresses change renews its certificates by itself, and a

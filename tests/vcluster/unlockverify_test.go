@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestVerifyAfterUnlock: an unlocked candidate gets its SSH key from a job that follows seconds

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // blockWrites makes all writes to one file fail, as on a disk that has room only for other files. It puts

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 // twoElections is the longest time without a master that root on a voter may cause.

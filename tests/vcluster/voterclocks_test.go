@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 )
 
 // The lease of these tests, and the allowance that follows from it.

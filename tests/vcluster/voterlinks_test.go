@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/tests/harness/suite"
 )
 
 // TestVotersAreCutFromEachOther: the master reaches both other voters, but they could not elect its

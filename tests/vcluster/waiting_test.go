@@ -10,13 +10,13 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/statuspage"
 	"rolekey/noded/system/systemtest"
 	"rolekey/rpc"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // waitingGrants has an authority that waits for root, and one that waits for a unit.

@@ -13,11 +13,11 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const (

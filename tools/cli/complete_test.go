@@ -6,10 +6,10 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestCompletion: the shell completes names and values of the cluster.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli"
 )
 

@@ -21,11 +21,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/pki/services"
+	"rolekey/tests/harness/suite"
 	servicecmd "rolekey/tools/cli/services"
 )
 

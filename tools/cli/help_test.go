@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/hints"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/core"
 )
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 func TestAcceptHostKeys(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/console"
 )

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/core"
 )
 

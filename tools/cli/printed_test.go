@@ -19,9 +19,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/tests/harness/hints"
+	"rolekey/tests/harness/suite"
 )
 
 var programsByName = map[string]Program{"gnt-cluster": Cluster, "gnt-node": Node, "gnt-job": Job}

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/client"
 	"rolekey/tools/console/termtest"
 )

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/clitest"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/clitest"
 )
 

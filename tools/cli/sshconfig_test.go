@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSSHConfig: ssh itself reads from the configuration how to reach the nodes.

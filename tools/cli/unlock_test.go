@@ -15,11 +15,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/cli/keys"
 )
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/task"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/console/termtest"
 )
 

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"rolekey/internal/monitor"
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/programs/devcluster"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // fakeNode describes the machine on which checkupgrade.sh runs.

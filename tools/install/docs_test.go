@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 var docReference = regexp.MustCompile("<([^>:#\\s]+)(?:#[^>]*)?>`_|\\.\\. image:: (\\S+)")

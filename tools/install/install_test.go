@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 //testsum:norace these tests check texts and scripts

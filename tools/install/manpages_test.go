@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestManPagesRender: man shows the pages without warnings.

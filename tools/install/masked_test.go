@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // maskedMachine prepares empty folders in which the package's units are installed, and masks $masked.

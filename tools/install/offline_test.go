@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestVendoredArchiveBuildsWithoutNetwork runs the commands of install.rst for that archive, and make

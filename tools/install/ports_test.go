@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd"
 	"rolekey/noded"
+	"rolekey/tests/harness/suite"
 )
 
 // TestInstallLeavesGanetiItsPorts: only a new installation beside Ganeti gets other ports, and

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 )
 
 const (

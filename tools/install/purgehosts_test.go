@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestPurgeFindsMovedHostLines: the lines of the cluster's nodes leave known_hosts wherever they are,

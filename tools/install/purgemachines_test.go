@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestPurgeCountsNoMachineKey: no person could log in with such a key, so alice's line must stay.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/suite"
 )
 
 // TestPackageSaysWhoseKeysGo: before a removal, and when a purge deletes their lines.

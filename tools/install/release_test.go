@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestReleaseIsReproducible: two clones in different folders make the same release, byte for byte,

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // TestSiteConvertsAndChecksLinks builds a small manual with one link of each kind.

@@ -13,8 +13,8 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/harness/suite"
 )
 
 const someLine = "from=\"192.0.2.1\" ssh-ed25519 AAAA rolekey:x\n"

@@ -3,8 +3,8 @@ package noded
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/hints"
+	"rolekey/tests/harness/suite"
 )
 
 // TestHintedCommandsExist: every noded command in a hint or in the documentation exists, and

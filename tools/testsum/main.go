@@ -26,8 +26,8 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 func main() {

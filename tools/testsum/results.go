@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // module is the first part of all import paths.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/suite"
 )
 
 // runner runs go test for one suite, and adds the output to its summary.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // enterModule changes into a module that has the real package suite, and these files.
@@ -16,7 +16,7 @@ func enterModule(t *testing.T, files map[string]string) {
 	t.Helper()
 	files["go.mod"] = "module rolekey\n\ngo 1.26\n"
 	for _, name := range []string{"suite.go", "race.go", "norace.go"} {
-		name = "internal/testing/suite/" + name
+		name = "tests/harness/suite/" + name
 		text, err := os.ReadFile("../../" + name)
 		if err != nil {
 			t.Fatal(err)
@@ -27,7 +27,7 @@ func enterModule(t *testing.T, files map[string]string) {
 }
 
 const testsOfAllSuites = `package p
-import ("testing"; "rolekey/internal/testing/suite")
+import ("testing"; "rolekey/tests/harness/suite")
 func TestQuick(t *testing.T) {}
 func TestSlow(t *testing.T) { suite.Require(t, suite.Slow) }
 func TestRepeats(t *testing.T) { suite.Require(t, suite.Slow); suite.AvoidRaceDetector(t) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // logLine matches the first line of a message that a test has logged.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 func TestLastLinesSayWhatWasSkipped(t *testing.T) {

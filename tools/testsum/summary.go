@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // event is one line of `go test -json` (go doc test2json, go help buildjson).

@@ -18,7 +18,7 @@ import (
 	"filippo.io/age/armor"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // lockedPEM returns a key in the format of old ssh-keygen versions.

@@ -9,10 +9,10 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	_ "rolekey/tests/harness/seeded"
+	"rolekey/tests/harness/suite"
 )
 
 // TestRotationsCutNobodyOffAndEnd: in whatever order nodes follow, roles are lost and masters

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // Artifact is a set of programs or packages that the Makefile builds for tests. Each artifact has its

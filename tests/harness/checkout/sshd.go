@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // sshdVariable is the environment variable with the path of the sshd that tests and devcluster use. The

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // harmfulCommand is a command that can do harm if somebody pastes it in the wrong situation.

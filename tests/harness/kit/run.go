@@ -8,9 +8,9 @@ import (
 	"os"
 	"os/exec"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/suite"
 )
 
 // NeedsCluster reports whether TestMain must start a cluster for the tests of a suite. Otherwise

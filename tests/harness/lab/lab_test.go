@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 func TestUpFormsClusterAndDownLeavesNothing(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // machines starts a cluster with isolation netns, or skips the test if that is impossible.

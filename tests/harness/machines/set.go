@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 //go:embed host.sh

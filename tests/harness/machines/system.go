@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // System is a release of Debian with a choice of packages.

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // installARM64 installs the host's package, and has node2 run both daemons for arm64 under qemu-user.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // releases are the oldest and the newest OpenSSH that conda-forge has.

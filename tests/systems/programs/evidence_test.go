@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // silentClients are the programs that open no file when they are reloaded.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/suite"
 )
 
 // TestMisleadingUnits runs units that look healthy to systemd although their programs keep former

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/agreement"
+	"rolekey/tests/harness/suite"
 )
 
 // TestPrograms: all programs of the table run at once, and live through each kind of change. The

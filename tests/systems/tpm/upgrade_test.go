@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/qemu"
+	"rolekey/tests/harness/suite"
 )
 
 // buildReleased builds the package of release 0.2.0 with that release's own Makefile.

@@ -12,8 +12,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/ganetitest"
 )

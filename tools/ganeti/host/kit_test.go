@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/ganeti"
 )
 

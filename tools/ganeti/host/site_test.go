@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/ganetitest"
 )

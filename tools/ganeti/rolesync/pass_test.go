@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/vcluster"
 )
 

@@ -16,7 +16,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/ganeti"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 	"rolekey/tools/ganeti"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/harness/suite"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"

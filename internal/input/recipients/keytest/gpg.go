@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/tests/harness/suite"
 )
 
 // GPG runs GnuPG for a test, with Home as its home directory.
