@@ -112,7 +112,7 @@ chaos-release: ## As root, check that make chaos catches the known faults of rel
 	@$(GOSETTINGS) ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
 
 sweep: ## Cause faults at every step of every operation in virtual time; PART=1/4 or '1/2 full' selects a part.
-	$(GOSETTINGS) ROLEKEY_SWEEP='$(or $(PART),1/1)' $(GO) test -count=1 -timeout 6h -run TestG11Sweep -v ./tests/vcluster
+	$(GOSETTINGS) ROLEKEY_SWEEP='$(or $(PART),1/1)' $(GO) test -count=1 -timeout 6h -run TestG11Sweep -v ./tests/harness/vcluster
 
 scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time.
 	$(GOSETTINGS) ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_RENEWAL='$(RENEWALS)' ROLEKEY_SCALE_FILE=results.json \

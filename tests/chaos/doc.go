@@ -3,7 +3,7 @@
 // cluster kept its promises.
 //
 // A Plan describes a run: clients, faults and the seed of all choices. Two runners carry it out.
-// TestVirtual uses tests/vcluster: real daemons in virtual time, thousands of steps a minute.
+// TestVirtual uses tests/harness/vcluster: real daemons in virtual time, thousands of steps a minute.
 // TestMachines uses tests/harness/lab: nodes that are like separate machines, with a real sshd.
 //
 // A Script is a sequence of events about the removal of people, such as an offline node or a recovery.

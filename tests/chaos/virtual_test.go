@@ -18,7 +18,7 @@ import (
 	"rolekey/masterd/consensus"
 	"rolekey/tests/harness/lab"
 	"rolekey/tests/harness/suite"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // virtual is a cluster in virtual time.

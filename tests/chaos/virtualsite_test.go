@@ -15,7 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // virtualSite is a Site in virtual time. It has no connections and no exit codes.

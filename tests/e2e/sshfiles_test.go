@@ -13,7 +13,7 @@ import (
 
 // TestG8OthersRewriteFiles: whatever others do to root's files on a node, the
 // master enters it again by plain ssh, and so does the node the others.
-// TestG8FilesAreRestoredInTime of tests/vcluster bounds the time.
+// TestG8FilesAreRestoredInTime of tests/harness/vcluster bounds the time.
 func TestG8OthersRewriteFiles(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)

@@ -464,7 +464,7 @@ func TestW9NothingHalf(t *testing.T) {
 }
 
 // TestW10Strangers: on Ganeti every connection costs a fork of 58 MiB before
-// any check. TestW10StrangersDelayNobody of tests/vcluster bounds the time of the calls.
+// any check. TestW10StrangersDelayNobody of tests/harness/vcluster bounds the time of the calls.
 func TestW10Strangers(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)

@@ -10,7 +10,7 @@ import (
 // checkImport returns the rule that forbids one package to import another, or nil.
 // inTest says that the import is in a _test.go file.
 func checkImport(from, to string, inTest bool) error {
-	if inTest && to == "tests/vcluster" && matchesPattern(from, "tools/internal/...") {
+	if inTest && to == "tests/harness/vcluster" && matchesPattern(from, "tools/internal/...") {
 		return nil // these tests cannot move below tests, which Go does not let import tools/internal
 	}
 	forTests := inTest || isTestSupport(from)

@@ -72,9 +72,9 @@ func TestCheckImport(t *testing.T) {
 		{"noded/rootkey", "noded/sshdtest", false, "support for tests"},
 		{"rpc", "tests/harness/memnet", false, "support for tests"},
 		{"tools/devcluster", "tests/harness/lab", false, ""},
-		{"rpc", "tests/vcluster", true, "higher floor"},
-		{"tools/ganeti/rolesync", "tests/vcluster", true, ""},
-		{"tools/ganeti/rolesync", "tests/vcluster", false, "support for tests"},
+		{"rpc", "tests/harness/vcluster", true, "higher floor"},
+		{"tools/ganeti/rolesync", "tests/harness/vcluster", true, ""},
+		{"tools/ganeti/rolesync", "tests/harness/vcluster", false, "support for tests"},
 	} {
 		err := checkImport(c.from, c.to, c.inTest)
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {

@@ -17,7 +17,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tests/harness/kit"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // The network of all measurements.

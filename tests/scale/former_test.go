@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/tests/harness/suite"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // Sizes of TestG4FormerVoter.

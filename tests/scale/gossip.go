@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/opcode"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // Gossip holds the figures of a cluster in which all nodes gossip. Packets and bytes are those that a

@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/tests/harness/memnet"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // Results is what `make scale` writes, for tools/curves.

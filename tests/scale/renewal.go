@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 // Renewal tells what new certificates for all nodes cost, and how they delay revocations. Times are

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti/rolesync"
 )

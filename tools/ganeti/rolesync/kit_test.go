@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
 )

@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tests/harness/suite"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 )
 
 func TestDemotionIsInForceWhenTheHookReturns(t *testing.T) {

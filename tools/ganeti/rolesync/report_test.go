@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/tests/harness/suite"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 	"rolekey/tools/ganeti"
 )
 

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/suite"
-	"rolekey/tests/vcluster"
+	"rolekey/tests/harness/vcluster"
 	"rolekey/tools/client"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/rolesync"
