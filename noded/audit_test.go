@@ -14,8 +14,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
-	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/waittest"
 )
 
 // auditLine is what these tests look at.

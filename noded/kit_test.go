@@ -25,11 +25,11 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/tests/harness/memnet"
+	"rolekey/tests/harness/waittest"
 )
 
 // patience is how long a test waits for what must happen. It is below the lease of the maps.

@@ -18,10 +18,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/rpc"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // authorizeBy has the roster say how sshd learns the keys.

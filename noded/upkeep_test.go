@@ -20,7 +20,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -28,6 +27,7 @@ import (
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // eventually looks at files until something is so.

@@ -19,8 +19,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/pki"
+	"rolekey/tests/harness/waittest"
 )
 
 // open opens a connection and makes one call on it.

@@ -16,8 +16,8 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/memnet"
+	"rolekey/tests/harness/waittest"
 )
 
 const latency = time.Millisecond

@@ -12,7 +12,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/zap/zaptest"
 
-	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/waittest"
 )
 
 // patience is the time limit for events that must happen.

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/waittest"
 )
 
 var own = Gauge("rolekey_test", "x", "kind")

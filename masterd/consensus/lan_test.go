@@ -17,9 +17,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tests/harness/waittest"
 )
 
 // lan connects the nodes of a test in memory. It drops messages to and from a node that

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/waittest"
 )
 
 // until waits for something about the state.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/engine"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/state"
+	"rolekey/tests/harness/waittest"
 )
 
 const (

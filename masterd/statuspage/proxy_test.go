@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // nginxConfig has nginx's default buffering. Its arguments are a folder and the URL of the page.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // The addresses from which the sessions of these tests come.

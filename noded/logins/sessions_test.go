@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // newSweeper returns Sessions for the port of l, or for port 22.

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/waittest"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
+	"rolekey/tests/harness/waittest"
 )
 
 // listener returns node 4, which follows announcements in virtual time, in a fleet of four.

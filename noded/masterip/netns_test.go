@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // These tests use real addresses in three network namespaces: two are nodes, and the

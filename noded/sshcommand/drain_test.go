@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/waittest"
 )
 
 // TestDrainWaitsOnlyForLoginsUnderWay: open sessions, connections without a session and

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/waittest"
 )
 
 // TestShareEndpoints: the parts of a report share one listing, and the next report sees a new sshd.

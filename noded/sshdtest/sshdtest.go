@@ -28,10 +28,10 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/sshkeys"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // When run as root, sshd needs an account "sshd" and the directory /run/sshd (/var/empty in upstream

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/noded/system"
+	"rolekey/tests/harness/waittest"
 )
 
 func (m *machine) locateRecord() string {

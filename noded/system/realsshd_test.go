@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
+	"rolekey/tests/harness/waittest"
 )
 
 // awaitRoles waits until the roles of a listener's processes are as wanted, judged with

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/waittest"
 )
 
 // outage is one way in which a cluster loses its master.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/waittest"
 )
 
 // patience is how long a client tries to get an answer. Then the outcome is unknown.

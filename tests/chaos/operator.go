@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/waittest"
 )
 
 // ownerName is the administrator who is never removed, and who unlocks the candidates.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
 	debian "rolekey/tests/harness/machines"
 	"rolekey/tests/harness/pendingtest"
+	"rolekey/tests/harness/waittest"
 )
 
 // plantedSite is three candidates and a regular node under systemd. Trials use it one after another.

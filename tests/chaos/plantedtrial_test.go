@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/waittest"
 )
 
 // trial carries out one trialScript.

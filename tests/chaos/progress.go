@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/waittest"
 )
 
 // Before a run ends all faults, it ends only so many that a majority of the voters is healthy, and

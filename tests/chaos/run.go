@@ -14,10 +14,10 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
+	"rolekey/tests/harness/waittest"
 )
 
 // Run is one run of a plan.

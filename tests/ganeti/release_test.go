@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/waittest"
 )
 
 const release = "rolekey ganeti release"

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/lab"
 	"rolekey/tests/harness/machines"
+	"rolekey/tests/harness/waittest"
 )
 
 //testsum:alone these tests start real daemons

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // fault has the commands that disturb a source of evidence, and that repair it.

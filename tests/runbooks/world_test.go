@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/example"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/lab"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 //testsum:alone these tests start real daemons

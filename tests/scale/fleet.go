@@ -11,13 +11,13 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tests/harness/kit"
 	"rolekey/tests/harness/vcluster"
+	"rolekey/tests/harness/waittest"
 )
 
 // The network of all measurements.

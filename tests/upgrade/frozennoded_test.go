@@ -21,13 +21,13 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/testing/waittest"
 	"rolekey/noded"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshd"
 	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/tests/harness/memnet"
+	"rolekey/tests/harness/waittest"
 )
 
 const (

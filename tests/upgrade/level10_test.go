@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/waittest"
 	"rolekey/tools/cli"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/waittest"
 	"rolekey/tools/cli"
 )
 

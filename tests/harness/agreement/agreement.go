@@ -15,9 +15,9 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/remaining"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/statuspage"
+	"rolekey/tests/harness/waittest"
 )
 
 // Promised is the time within which a failure must appear. Only tests in virtual time can assert it.

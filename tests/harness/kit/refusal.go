@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/testing/waittest"
+	"rolekey/tests/harness/waittest"
 )
 
 // probeGap is the time between two calls of a Siege on one connection. It does

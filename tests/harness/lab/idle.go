@@ -11,8 +11,8 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/pendingtest"
+	"rolekey/tests/harness/waittest"
 )
 
 // AwaitIdle waits until no daemon has pending background work. After that, "gnt-cluster verify" reports

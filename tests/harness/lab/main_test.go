@@ -19,8 +19,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/monitor"
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/checkout"
+	"rolekey/tests/harness/waittest"
 )
 
 // limit is the time limit for events that must happen.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/pendingtest"
+	"rolekey/tests/harness/waittest"
 )
 
 // AwaitIdle waits until no daemon on the machines of m's set has pending work. From then on, verify

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/advice"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/waittest"
 )
 
 // Machine is one Debian system.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/testing/waittest"
 	"rolekey/tests/harness/lab"
+	"rolekey/tests/harness/waittest"
 )
 
 // connect logs in as soon as sshd allows it.

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/consensus"
 	"rolekey/noded/system"
 	"rolekey/tests/harness/memnet"
+	"rolekey/tests/harness/waittest"
 )
 
 // Defaults of Options. Raft uses longer intervals than in production. In virtual time, messages

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // listed describes one part of a renewal. now returns the listed keys or certificates, and

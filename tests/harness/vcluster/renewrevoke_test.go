@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/tests/harness/suite"
+	"rolekey/tests/harness/waittest"
 )
 
 // TestG4DemotionPassesRenewalOfAll demotes a candidate after each map of a renewal of everything.
