@@ -117,7 +117,7 @@ sweep: ## Cause faults at every step of every operation in virtual time; PART=1/
 scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time.
 	$(GOSETTINGS) ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_RENEWAL='$(RENEWALS)' ROLEKEY_SCALE_FILE=results.json \
 	$(GO) test -count=1 -timeout 3h -failfast -run TestMeasure -v ./tests/scale
-	$(GOSETTINGS) $(GO) run ./tools/curves tests/scale/results.json tests/scale
+	$(GOSETTINGS) $(GO) run ./tests/scale/curves tests/scale/results.json tests/scale
 
 soak: ## Change a role a second for SECONDS in a real cluster, and fail if its daemons grow.
 	@$(GOSETTINGS) $(GO) run ./tests/soak -seconds '$(or $(SECONDS),3600)'

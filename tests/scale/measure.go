@@ -12,7 +12,7 @@ import (
 	"rolekey/tests/harness/vcluster"
 )
 
-// Results is what `make scale` writes, for tools/curves.
+// Results is what `make scale` writes, for tests/scale/curves.
 type Results struct {
 	Revocations []Revocation `json:"revocations"`
 	Gossip      []Gossip     `json:"gossip"`
