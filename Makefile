@@ -76,7 +76,7 @@ fuzz: ## Run every fuzz target for FUZZTIME, and the property tests with new cas
 	@tools/install/fuzz.sh $(FUZZTIME)
 
 $(TESTSUM):
-	@$(GOSETTINGS) $(GO) build -o $@ ./tools/testsum
+	@$(GOSETTINGS) $(GO) build -o $@ ./tests/testsum
 
 ##@ Check
 

@@ -198,7 +198,7 @@ var restrictions = []restriction{
 }
 
 // developerTools are not shipped, so they may import support for tests.
-var developerTools = []string{"tools/devcluster", "tools/programs/devcluster", "tools/testsum"}
+var developerTools = []string{"tools/devcluster", "tools/programs/devcluster", "tests/testsum"}
 
 // pure lists the packages that must not do I/O or read a clock, and the reason.
 var pure = map[string]string{
