@@ -80,7 +80,7 @@ func TestG4EveryWayOnEveryMachine(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile("../../../docs/remaining-access.rst")
+	page, err := os.ReadFile("../../docs/remaining-access.rst")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,34 +1,35 @@
-package state
+package state_test
 
 import (
 	"testing"
 
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
+	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
 func TestOnlyAReplacedMachineHasItsOwnID(t *testing.T) {
 	node := statetest.ID(2)
-	former := Installation{Node: node, Incarnation: 1}
+	former := state.Installation{Node: node, Incarnation: 1}
 	own := remaining.DeriveMachineID(node, 1)
 
 	for name, c := range map[string]struct {
-		edit func(*State)
+		edit func(*state.State)
 		want cluster.NodeID
 	}{
-		"added again on the same machine": {func(*State) {}, node},
-		"with a tombstone":                {func(s *State) { s.Removed = []Tombstone{{UUID: own}} }, own},
-		"with a record":                   {func(s *State) { s.Revocations.Machines = []RemovedMachine{{Node: own}} }, own},
+		"added again on the same machine": {func(*state.State) {}, node},
+		"with a tombstone":                {func(s *state.State) { s.Removed = []state.Tombstone{{UUID: own}} }, own},
+		"with a record":                   {func(s *state.State) { s.Revocations.Machines = []state.RemovedMachine{{Node: own}} }, own},
 	} {
-		s := New()
-		s.Nodes[node] = &Node{UUID: node, Incarnation: 2}
+		s := state.New()
+		s.Nodes[node] = &state.Node{UUID: node, Incarnation: 2}
 		c.edit(s)
 
 		if id, isReplaced := former.Locate(s); id != c.want || isReplaced != (c.want == own) {
 			t.Errorf("%s: got %s, %t for the former machine, want %s", name, id, isReplaced, c.want)
 		}
-		if id, isReplaced := (Installation{Node: node, Incarnation: 2}).Locate(s); id != node || isReplaced {
+		if id, isReplaced := (state.Installation{Node: node, Incarnation: 2}).Locate(s); id != node || isReplaced {
 			t.Errorf("%s: got %s, %t for the present machine, want the node's UUID", name, id, isReplaced)
 		}
 	}

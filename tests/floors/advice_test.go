@@ -32,7 +32,7 @@ func TestAdviceIsPortable(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && slices.Contains([]string{".git", ".cache", "bin", "vendor", "tests", "internal/testing"}, path) {
+		if d.IsDir() && slices.Contains([]string{".git", ".cache", "bin", "vendor", "tests"}, path) {
 			return fs.SkipDir
 		}
 		hasAdvice := slices.Contains([]string{".go", ".rst", ".yml"}, filepath.Ext(path)) && !strings.HasSuffix(path, "_test.go") && path != "CHANGELOG.rst"

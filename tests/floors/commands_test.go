@@ -9,8 +9,8 @@ import (
 // TestCommandSubjectsStayApart: the commands of one subject use the shared packages, and another
 // subject only for a listed reason.
 func TestCommandSubjectsStayApart(t *testing.T) {
-	const folder = "tools/internal/cli/"
-	shared := []string{"clitest", "complete", "core", "flagvalue", "jobrun", "keyinput", "listing"}
+	const folder = "tools/cli/"
+	shared := []string{"clitest", "core", "jobresult"}
 	reasons := map[[2]string]string{
 		{"clusterwide", "keys"}:     "modify has the options of the lock",
 		{"keys", "jobs"}:            "renew-crypto shows and cancels its job",

@@ -10,9 +10,10 @@ import (
 // checkImport returns the rule that forbids one package to import another, or nil.
 // inTest says that the import is in a _test.go file.
 func checkImport(from, to string, inTest bool) error {
-	if inTest && to == "tests/harness/vcluster" && matchesPattern(from, "tools/internal/...") {
-		return nil // these tests cannot move below tests, which Go does not let import tools/internal
+	if inTest && to == "tests/harness/vcluster" && findFolder(from) == "tools" {
+		return nil // the tests of a command may run it against a whole cluster
 	}
+
 	forTests := inTest || isTestSupport(from)
 	if isTestSupport(to) && !forTests && !matchesAny(from, developerTools) {
 		return errors.New("the shipped program must not contain support for tests")
@@ -26,6 +27,12 @@ func checkImport(from, to string, inTest bool) error {
 	if forTests {
 		return nil
 	}
+
+	isOfDaemon := matchesAny(to, []string{"masterd/...", "noded/..."})
+	if findFolder(from) == "tools" && isOfDaemon && !slices.Contains(openToCommands, to) {
+		return errors.New("it is not open to commands, which must ask the daemon")
+	}
+
 	return checkRestrictions(from, to)
 }
 
@@ -86,13 +93,18 @@ func findLayer(stack []layer, pkg string) int {
 	return found
 }
 
+// findFolder returns the top folder whose rules apply to a package.
 func findFolder(pkg string) string {
+	if slices.Contains(basicTestSupport, pkg) {
+		return "internal"
+	}
+
 	folder, _, _ := strings.Cut(pkg, "/")
 	return folder
 }
 
 func isTestSupport(pkg string) bool {
-	return strings.HasSuffix(pkg, "test") || matchesAny(pkg, []string{"tests/...", "internal/testing/..."})
+	return strings.HasSuffix(pkg, "test") || matchesPattern(pkg, "tests/...")
 }
 
 func matchesPattern(pkg, pattern string) bool {

@@ -32,42 +32,53 @@ func TestCheckImport(t *testing.T) {
 		{"noded/rootkey", "noded/rootkey", true, ""},
 		{"noded/rootkey", "noded", true, "machine is below daemon"},
 		{"noded/rootkey", "noded/masterip", false, "machine is below mechanisms"},
-		{"noded/sshfiles", "noded/sshfiles", false, "mechanisms is below tasks"},
+		{"noded/sshfiles", "noded/reach", false, "mechanisms is below tasks"},
 		{"masterd/consensus", "masterd/state", false, ""},
 		{"masterd/state", "masterd/consensus", false, "state is below storage"},
 		{"masterd/recovery", "masterd", false, "storage is below daemon"},
 		{"masterd/rapi/wire", "masterd/state", false, "formats is below state"},
 		{"masterd/rapi", "masterd/ops", false, ""},
 		{"masterd/rapi", "masterd/engine", false, "API is below engine"},
-		{"masterd/engine", "masterd/jobs", false, "engine is below operations"},
-		{"masterd/jobs", "masterd/leader", false, "operations is below leader"},
+		{"masterd/engine", "masterd/jobs", false, "engine is below jobs"},
+		{"masterd/jobs", "masterd/leader", false, "jobs is below leader"},
 		{"tools/console", "tools/cli/core", false, "libraries is below commands"},
 		{"tools/cli/nodes", "tools/cli", false, "commands is below programs"},
 		{"internal/safetext", "internal/report/finding", false, "basics is below findings"},
 
 		// New packages.
-		{"noded/sshfiles", "noded/internal/extra", false, ""},
-		{"noded/internal/extra", "noded/sshd", false, ""},
-		{"masterd/internal/extra", "internal/safetext", false, ""},
-		{"masterd/ops/extra", "masterd/engine", false, ""},
-		{"masterd/internal/opsextra", "masterd/engine", false, "logic is below engine"},
-		{"noded/internal/extra", "noded", false, "below daemon"},
+		{"noded/sshfiles", "noded/extra", false, ""},
+		{"noded/extra", "noded/sshd", false, ""},
+		{"masterd/extra", "internal/safetext", false, ""},
+		{"masterd/rapi/extra", "masterd/ops", false, ""},
+		{"masterd/rapiextra", "masterd/ops", false, "logic is below API"},
+		{"tools/extra", "tools/cli/core", false, "libraries is below commands"},
+		{"noded/extra", "noded", false, "below daemon"},
 
 		// Restrictions.
 		{"masterd", "masterd/recovery", false, ""},
-		{"masterd/vault", "masterd/vault", false, ""},
+		{"masterd/consensus", "masterd/signer", false, ""},
 		{"masterd/leader", "masterd/vault", true, ""},
 		{"masterd/leader", "masterd/vault", false, "restricted"},
 		{"masterd/leader", "masterd/recovery", false, "restricted"},
 		{"masterd/leader", "masterd/rapi", false, "restricted"},
 		{"masterd/rapi", "masterd/consensus", false, "restricted"},
 		{"masterd/jobs", "masterd/signer", false, "restricted"},
-		{"noded/internal/extra", "noded/rootkey", false, "restricted"},
+		{"noded/extra", "noded/rootkey", false, "restricted"},
 		{"noded/services", "noded/sshfiles", false, "restricted"},
 		{"noded/services", "noded/hooks", false, "restricted"},
 		{"tools/cli", "masterd", false, "restricted"},
 
+		// The daemons' packages in commands.
+		{"tools/cli/people", "masterd/roles", false, ""},
+		{"tools/cli/people", "masterd/access", true, ""},
+		{"tools/cli/people", "masterd/access", false, "not open to commands"},
+		{"tools/masterd", "masterd/engine", false, "not open to commands"},
+		{"tools/noded", "noded/system", false, "not open to commands"},
+		{"tools/cli/keys", "noded/identity", false, "restricted"},
+
 		// Support for tests.
+		{"rpc", "tests/harness/memnet", true, ""},
+		{"tests/harness/memnet", "rpc", false, "higher floor"},
 		{"noded/rootkey", "noded/sshdtest", true, ""},
 		{"noded/rootkey", "noded/sshdtest", false, "support for tests"},
 		{"rpc", "tests/harness/memnet", false, "support for tests"},
@@ -83,9 +94,36 @@ func TestCheckImport(t *testing.T) {
 	}
 }
 
+// Every restriction refuses each of its packages to every package that it does not name, whichever
+// other rule may allow the import.
+func TestRestrictionsRefuseAllOthers(t *testing.T) {
+	for from := range in(load(t)) {
+		for _, r := range restrictions {
+			if isTestSupport(from) || matchesAny(from, r.importers) || matchesAny(from, r.packages) {
+				continue
+			}
+
+			for _, to := range r.packages {
+				if checkImport(from, to, false) == nil {
+					t.Errorf("%s may import %s, although %s", from, to, r.why)
+				}
+			}
+		}
+	}
+}
+
+// The rules of this package replace Go's rule for folders named internal.
+func TestNoInternalBelowTopLevel(t *testing.T) {
+	for pkg := range in(load(t)) {
+		if strings.Contains(pkg+"/", "/internal/") {
+			t.Errorf("%s: put the package beside its subject, and restrict it in rules.go if necessary", pkg)
+		}
+	}
+}
+
 // A package that is renamed must not silently lose its rule.
 func TestRulesNameExistingPackages(t *testing.T) {
-	patterns := slices.Clone(developerTools)
+	patterns := slices.Concat(developerTools, basicTestSupport, openToCommands, slices.Collect(maps.Keys(pure)))
 	for _, stack := range layers {
 		for _, l := range stack {
 			patterns = append(patterns, l.packages...)

@@ -18,6 +18,22 @@ var floors = map[string]int{
 	"internal": 0,
 }
 
+// basicTestSupport lists the support for tests that counts as a part of internal: the tests of any
+// floor may import it, and it imports nothing but internal and cluster.
+var basicTestSupport = []string{
+	"tests/harness/checkout", "tests/harness/hints", "tests/harness/lab", "tests/harness/memnet",
+	"tests/harness/pendingtest", "tests/harness/rollbacktest", "tests/harness/seeded", "tests/harness/suite",
+	"tests/harness/waittest",
+}
+
+// openToCommands lists the only packages of the daemons that tools may import. They define formats
+// or work without a running daemon. For everything else, a command asks the daemon. The
+// restrictions below apply to these packages, too.
+var openToCommands = []string{
+	"masterd", "masterd/backup", "masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/roles",
+	"masterd/state", "noded", "noded/identity", "noded/sshprobe",
+}
+
 // A layer is a group of packages within one top folder.
 type layer struct {
 	name     string
@@ -34,49 +50,43 @@ var layers = map[string][]layer{
 		{
 			name: "tasks",
 			packages: []string{
-				"noded/enroll", "noded/blocklist", "noded/hostkeys", "noded/reach", "noded/rolekeys", "noded/services",
-				"noded/sshfiles", "noded/check",
+				"noded/blocklist", "noded/check", "noded/enroll", "noded/hostkeys", "noded/reach", "noded/rolekeys",
+				"noded/services",
 			},
 			why: "a task can be tested without a daemon",
 		},
 		{
 			name:     "mechanisms",
 			packages: []string{"noded/..."},
-			why:      "the caller decides when a file, a unit or a session changes",
+			why:      "a mechanism does not depend on the tasks that use it",
 		},
 		{
-			name: "machine",
-			packages: []string{
-				"noded/identity", "noded/rootkey", "noded/system", "noded/sshd", "noded/sshprobe",
-				"noded/system", "noded/system",
-			},
-			why: "access to keys, processes and sshd does not depend on what it is used for",
+			name:     "machine",
+			packages: []string{"noded/identity", "noded/rootkey", "noded/sshd", "noded/sshprobe", "noded/system"},
+			why:      "access to keys, processes and sshd does not depend on what it is used for",
 		},
 	},
 	"masterd": {
 		{name: "daemon", packages: []string{"masterd"}},
 		{
 			name:     "leader",
-			packages: []string{"masterd/leader", "masterd/renewtest"},
+			packages: []string{"masterd/leader"},
 			why:      "the master's work can be tested without a daemon",
 		},
 		{
-			name:     "operations",
-			packages: []string{"masterd/jobs", "masterd/ops/..."},
-			why:      "an operation reaches the cluster through the engine",
+			name:     "jobs",
+			packages: []string{"masterd/jobs"},
+			why:      "a job reaches the cluster through the engine",
 		},
 		{
 			name:     "engine",
-			packages: []string{"masterd/engine", "masterd/services/rotator", "masterd/verify"},
+			packages: []string{"masterd/engine", "masterd/services/rotator"},
 			why:      "the engine runs any table of operations, on any implementation of its interfaces",
 		},
 		{
-			name: "API",
-			packages: []string{
-				"masterd/rapi/...", "masterd", "masterd/statuspage", "masterd/ops",
-				"masterd/ops",
-			},
-			why: "the API checks requests and stores jobs, and does not run them",
+			name:     "API",
+			packages: []string{"masterd/ops", "masterd/rapi/...", "masterd/statuspage"},
+			why:      "the API checks requests and stores jobs, and does not run them",
 		},
 		{
 			name:     "logic",
@@ -86,9 +96,8 @@ var layers = map[string][]layer{
 		{
 			name: "storage",
 			packages: []string{
-				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/vault",
-				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "cluster",
-				"masterd/state",
+				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/peers",
+				"masterd/recovery", "masterd/signer", "masterd/vault",
 			},
 			why: "a candidate stores, signs and recovers without the master's logic",
 		},
@@ -107,12 +116,13 @@ var layers = map[string][]layer{
 		{
 			name: "programs",
 			packages: []string{
-				"tools/...", "tools/programs", "tools/programs/trees", "tools/ganeti/command",
+				"tools/cli", "tools/devcluster", "tools/ganeti/command", "tools/masterd", "tools/noded",
+				"tools/programs/...", "tools/refgen", "tools/rolekey",
 			},
 		},
 		{
 			name:     "commands",
-			packages: []string{"tools/internal/cli/..."},
+			packages: []string{"tools/cli/..."},
 			why:      "a command does not depend on the program that offers it",
 		},
 		{
@@ -122,22 +132,24 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "libraries",
-			packages: []string{"tools/internal/..."},
+			packages: []string{"tools/..."},
 			why:      "all programs share them",
 		},
 	},
 	"internal": {
 		{name: "libraries", packages: []string{"internal/..."}},
 		{
-			name:     "findings",
-			packages: []string{"internal/report/finding/..."},
-			why:      "any library may report a finding",
+			name: "findings",
+			packages: []string{
+				"internal/report/catalog", "internal/report/fault", "internal/report/finding", "internal/report/textform",
+			},
+			why: "any library may report a finding",
 		},
 		{
 			name: "basics",
 			packages: []string{
-				"internal/input/usertext", "internal/paths", "internal/safetext", "internal/slack", "internal/task",
-				"internal/task", "internal/lists", "cluster", "internal/bounded",
+				"internal/bounded", "internal/input/usertext", "internal/lists", "internal/paths", "internal/safetext",
+				"internal/slack", "internal/task",
 			},
 			why: "any library may use them without an import cycle",
 		},
@@ -153,7 +165,7 @@ type restriction struct {
 
 var restrictions = []restriction{
 	{
-		packages:  []string{"masterd/vault", "masterd/vault"},
+		packages:  []string{"masterd/vault"},
 		importers: []string{"masterd", "masterd/bootstrap", "masterd/recovery"},
 		why:       "it gives access to the keys that decrypt a candidate's disk",
 	},
@@ -168,7 +180,7 @@ var restrictions = []restriction{
 		why:       "it creates or replaces the state without a majority",
 	},
 	{
-		packages:  []string{"masterd/keyserver", "masterd/peers", "masterd/rapi", "masterd", "masterd/statuspage"},
+		packages:  []string{"masterd/keyserver", "masterd/peers", "masterd/rapi", "masterd/statuspage"},
 		importers: []string{"masterd"},
 		why:       "only the daemon decides what it serves to the network",
 	},
@@ -182,7 +194,7 @@ var restrictions = []restriction{
 	},
 	{
 		packages:  []string{"noded/sshfiles", "noded/logins"},
-		importers: []string{"noded", "noded/sshfiles", "noded/reach", "noded/check"},
+		importers: []string{"noded", "noded/check", "noded/reach"},
 		why:       "it changes who can log in, or ends sessions",
 	},
 	{
@@ -198,27 +210,24 @@ var restrictions = []restriction{
 }
 
 // developerTools are not shipped, so they may import support for tests.
-var developerTools = []string{"tools/devcluster", "tools/programs/devcluster", "tests/testsum"}
+var developerTools = []string{"tools/devcluster", "tools/programs/devcluster"}
 
 // pure lists the packages that must not do I/O or read a clock, and the reason.
 var pure = map[string]string{
-	"cluster":                   "the domain's words are values",
 	"candmap/clocks":            "every surface blames the same clock",
+	"cluster":                   "the domain's words are values",
+	"cluster/settings":          "every replica must check the same",
+	"internal/grants":           "every replica and every node must derive the same",
 	"internal/report/finding":   "every display shows the same findings",
 	"internal/report/textform":  "it converts between findings and text",
-	"internal/grants":           "every replica and every node must derive the same",
-	"masterd/state":             "the state stores its types",
-	"cluster/settings":          "every replica must check the same",
-	"masterd/state":             "every replica must compute the same",
-	"masterd/roles":             "the planner maps (state, request, now) to steps",
-	"masterd/query":             "a filter maps a row to yes or no",
 	"masterd/access":            "the list of remaining access follows from state, reports and time",
 	"masterd/health":            "every surface shows the same assessment",
-	"masterd/roles":             "what people lose follows from two states and the time",
-	"masterd/state":             "a machine's ID follows from the state",
-	"masterd/services/rotation": "any master must continue a rotation in the same way",
-	"masterd/services/restarts": "a turn follows from state, reports and time",
 	"masterd/opcode":            "the state reads operations",
+	"masterd/query":             "a filter maps a row to yes or no",
+	"masterd/roles":             "the planner maps (state, request, now) to steps",
+	"masterd/services/restarts": "a restart permit follows from state, reports and time",
+	"masterd/services/rotation": "any master must continue a rotation in the same way",
+	"masterd/state":             "every replica must compute the same",
 }
 
 // apart lists the packages that import nothing of this module, and the reason.

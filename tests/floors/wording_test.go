@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -141,8 +140,7 @@ func indexConstants(all []source) map[string]ast.Expr {
 }
 
 func isForTests(s source) bool {
-	return s.test || strings.HasPrefix(s.path, "tests/") || strings.HasPrefix(s.path, "internal/testing/") ||
-		strings.HasSuffix(s.pkg, "test") || path.Base(s.pkg) == "testsum"
+	return s.test || strings.HasPrefix(s.path, "tests/") || strings.HasSuffix(s.pkg, "test")
 }
 
 func TestNoDecisionByWording(t *testing.T) {

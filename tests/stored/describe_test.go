@@ -108,7 +108,7 @@ func (d *description) addCommands(s *source) {
 func (d *description) addRequests(s *source) {
 	for _, literal := range findAll[*ast.CompositeLit](s) {
 		job := s.info.TypeOf(literal)
-		if !hasName(job, "rolekey/masterd/internal/ops.Job") {
+		if !hasName(job, "rolekey/masterd/ops.Job") {
 			continue
 		}
 

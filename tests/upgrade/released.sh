@@ -15,7 +15,8 @@ rm -rf "$src/tests/upgrade"
 mkdir -p "$lists"
 cp releases release.go {released,commands,exits,rapi}_test.go "$src/tests/upgrade/"
 cp "testdata/$version"/*.toml "$lists/"
-cp -r ../../internal/testing/{checkout,suite} "$src/internal/testing/"
+mkdir -p "$src/tests/harness"
+cp -r ../harness/{checkout,suite} "$src/tests/harness/"
 make -C "$src" build
 ROLEKEY_RELEASED=$version go -C "$src" test -vet=off -count=1 -run TestReleased ./tests/upgrade
 cp "$lists"/* "testdata/$version/"

@@ -8,7 +8,7 @@
 // error.
 //
 // This package assembles the programs and parses their command lines. The commands are in the packages
-// below tools/internal/cli, one for each subject.
+// below tools/cli, one for each subject.
 //
 // A command makes one connection, does one thing and exits. Nothing in this package is safe for
 // concurrent use.

@@ -32,11 +32,11 @@ var reportLimits = []struct {
 			"Split the file, and name all parts in sshd's AuthorizedKeysFile.",
 	},
 	{
-		limit{"Revoked keys that one command tests against sshd", "internal/accessquery.MaxKeys", strconv.Itoa},
+		limit{"Revoked keys that one command tests against sshd", "rpc.MaxAccessQueryKeys", strconv.Itoa},
 		"The key files are searched for all keys, but sshd is reported as not asked. Remove fewer people at once.",
 	},
 	{
-		limit{"SSH connections of root", "masterd/internal/access.maxConnections", strconv.Itoa},
+		limit{"SSH connections of root", "masterd/access.maxConnections", strconv.Itoa},
 		"New removals are reported as unknown on the node. Run gnt-cluster remaining when fewer are open.",
 	},
 	{

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/renewtest"
+	"rolekey/masterd/jobs"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tests/harness/suite"
@@ -193,7 +193,7 @@ func (c *Cluster) renewedDue() error {
 	if err != nil {
 		return err
 	}
-	if renewtest.CertsDue(st, time.Now(), func(id cluster.NodeID) bool { return c.ByID(id).Up() }, true) {
+	if jobs.CertsDue(st, time.Now(), func(id cluster.NodeID) bool { return c.ByID(id).Up() }, true) {
 		return errors.New("certificates or authorities are due for renewal")
 	}
 	return idle(st)

@@ -140,7 +140,7 @@ func checkAlerts(t *testing.T, cases []alertCase) {
 	if err != nil {
 		suite.ReportMissing(t, "%v", err)
 	}
-	rules, err := filepath.Abs(filepath.Join("../..", promql.Alerts))
+	rules, err := filepath.Abs(filepath.Join("../../..", promql.Alerts))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
-	"rolekey/masterd/renewtest"
 	"rolekey/rpc"
 	"rolekey/tests/harness/suite"
 )
@@ -203,7 +203,7 @@ func TestAuthorityMissed(t *testing.T) {
 		away := c.other()
 		away.Stop()
 		c.Must(Change{ID: opcode.ClusterRenewCrypto, NewCA: true})
-		c.off(renewtest.RenewLimit + day)
+		c.off(jobs.RenewLimit + day)
 		c.Settle()
 		c.Await(10*time.Minute, c.renewedDue)
 		if st, err := c.State(); err != nil || len(st.CA.Old) > 0 {

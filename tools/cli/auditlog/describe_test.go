@@ -16,7 +16,7 @@ import (
 // findConstants returns the values of the string constants that match a pattern in some source files.
 func findConstants(t *testing.T, files, declaration string) (values []string) {
 	t.Helper()
-	paths, _ := filepath.Glob("../../../../" + files)
+	paths, _ := filepath.Glob("../../../" + files)
 	pattern := regexp.MustCompile(`(?m)^(?:\t|const )` + declaration + ` += "([^"]+)"`)
 	for _, path := range paths {
 		text, err := os.ReadFile(path)

@@ -10,7 +10,7 @@ import (
 // Older clusters have a DSA host key in their configuration.
 func TestDSAHostKeyIsRestored(t *testing.T) {
 	for name, want := range map[string]int{"dsa.pub": 1, "dsa-cert.pub": 0} {
-		line, err := os.ReadFile("../../../../internal/input/pubkeys/testdata/" + name)
+		line, err := os.ReadFile("../../../internal/input/pubkeys/testdata/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}
