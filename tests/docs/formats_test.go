@@ -90,13 +90,13 @@ func TestDocumentMembersAreSpecified(t *testing.T) {
 	text := read(t, root+"/candmap/README.rst")
 	roster := findSections(t, text, "The roster", "Files")
 	for path, section := range map[string]string{
-		"candmap/map.go":          findSections(t, text, "The map, format 1", "The beacon, format 1"),
-		"candmap/peoplecodec.go":  findSections(t, text, "The map, format 2", "The beacon, format 1"),
-		"cluster/keyoptions.go":   findSections(t, text, "The map, format 4", "The beacon, format 1"),
-		"candmap/beacon.go":       findSections(t, text, "The beacon, format 1", "Who must sign"),
-		"candmap/roster.go":       roster,
-		"candmap/rosterdoc.go":    roster,
-		"candmap/rosterchange.go": roster,
+		"candmap/map.go":           findSections(t, text, "The map, format 1", "The beacon, format 1"),
+		"candmap/people_codec.go":  findSections(t, text, "The map, format 2", "The beacon, format 1"),
+		"cluster/keyoptions.go":    findSections(t, text, "The map, format 4", "The beacon, format 1"),
+		"candmap/beacon.go":        findSections(t, text, "The beacon, format 1", "Who must sign"),
+		"candmap/roster.go":        roster,
+		"candmap/roster_doc.go":    roster,
+		"candmap/roster_change.go": roster,
 	} {
 		members := listMembers(t, path)
 		if len(members) == 0 {
