@@ -92,7 +92,7 @@ func TestDocumentMembersAreSpecified(t *testing.T) {
 	for path, section := range map[string]string{
 		"candmap/map.go":           findSections(t, text, "The map, format 1", "The beacon, format 1"),
 		"candmap/people_codec.go":  findSections(t, text, "The map, format 2", "The beacon, format 1"),
-		"cluster/keyoptions.go":    findSections(t, text, "The map, format 4", "The beacon, format 1"),
+		"cluster/key_options.go":   findSections(t, text, "The map, format 4", "The beacon, format 1"),
 		"candmap/beacon.go":        findSections(t, text, "The beacon, format 1", "Who must sign"),
 		"candmap/roster.go":        roster,
 		"candmap/roster_doc.go":    roster,
