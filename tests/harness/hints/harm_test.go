@@ -63,7 +63,7 @@ func mayNameCommand(text string) bool {
 // condition in the source.
 var mentions = []string{
 	// These name a command, and do not advise it.
-	"internal/report/finding/needs.go",
+	"internal/report/finding/command_needs.go",
 	"internal/report/finding/place.go correctStoredUnlock",
 	"masterd/state/recover.go revive",
 	"noded/enroll/installer.go refuseOtherInterrupted",
@@ -87,12 +87,12 @@ var mentions = []string{
 	"masterd/state/recovered.go adviseOnPerson",
 
 	// These have their condition in a way that the test cannot follow.
-	"internal/report/finding/unlock.go AdviseUnlock",     // see listReplacedConditions
-	"internal/report/readiness/loss.go ListRestoreSteps", // "then", after the step that erases the state
-	"rpc/advice.go Advise",                               // "without a master" precedes the text
-	"rpc/advice.go adviseRecoveryOn",                     // "only if you trust it; otherwise"
-	"noded/check.go addFailedStart",                      // in adviseRejoin
-	"rpc/tier.go",                                        // in readdUnlessCopy
+	"internal/report/finding/unlock.go AdviseUnlock",                 // see listReplacedConditions
+	"internal/report/readiness/start_files_loss.go ListRestoreSteps", // "then", after the step that erases the state
+	"rpc/advice.go Advise",           // "without a master" precedes the text
+	"rpc/advice.go adviseRecoveryOn", // "only if you trust it; otherwise"
+	"noded/check.go addFailedStart",  // in adviseRejoin
+	"rpc/tier.go",                    // in readdUnlessCopy
 
 	// These do no harm.
 	"tools/cli/people/found.go describeRevoked",  // the person is removed already
