@@ -223,7 +223,7 @@ func compare(t *testing.T, s *state.State, n *state.Node, r roles.Modify) {
 	}
 	var messages []string
 	for _, m := range p.Messages {
-		// The oracle follows Ganeti, which keeps no node out of the pool; see modifyrules_test.go.
+		// The oracle follows Ganeti, which keeps no node out of the pool; see modify_rules_test.go.
 		if !strings.Contains(m.Text, "stays out of the candidate pool") {
 			messages = append(messages, m.Text)
 		}

@@ -21,7 +21,7 @@ const (
 )
 
 var elsewhere = []proved{
-	{"host keys or the port of a normal node's sshd changed", "ENODESSH", byItself, "tests/e2e/hostkeys_test.go", "TestMachinesHostKeyOfANormalNode"},
+	{"host keys or the port of a normal node's sshd changed", "ENODESSH", byItself, "tests/e2e/host_keys_test.go", "TestMachinesHostKeyOfANormalNode"},
 	{"an old map was restored while noded was down", "ENODEMAP", byItself, faultsTest, "an old map was restored"},
 	{"ssh's configuration was changed", "ENODESSH", byItself, faultsTest, "ssh's configuration is not"},
 	{"others may write to root's ``.ssh``", "ENODESSH", byItself, faultsTest, "others may write to root's .ssh"},

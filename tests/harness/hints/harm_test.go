@@ -82,7 +82,7 @@ var mentions = []string{
 	"internal/report/textform/offline.go FormatOfflineCommand",
 	"masterd/health/remedies.go FormatOfflineCommand",
 	"masterd/services/rotation/services.go judgeService",
-	"masterd/state/adminscope.go FormatRemedy",
+	"masterd/state/admin_scope.go FormatRemedy",
 	"masterd/state/recovered.go AdviseOnReturned",
 	"masterd/state/recovered.go adviseOnPerson",
 
