@@ -11,7 +11,7 @@ import (
 )
 
 // This file determines which machine has each of the root accounts' own SSH keys, and whether that
-// machine has lost its role. machinekeys.go searches for the access that these keys give.
+// machine has lost its role. machine_keys.go searches for the access that these keys give.
 
 // IndexRootKeys maps the fingerprint of each key in in.RootKeys to the sorted names of the current and
 // removed nodes whose root account has that key.

@@ -8,7 +8,7 @@
 // information comes from the journal, or from the auth file that sshd writes for each login if
 // ExposeAuthInfo is set. A revocation ends
 //
-//   - logins made with a revoked key, if the journal (journal.go) or an auth file (authinfo.go)
+//   - logins made with a revoked key, if the journal (journal.go) or an auth file (auth_info.go)
 //     reveals the key;
 //   - logins that began while sshd accepted a revoked key, if an auth file that may be theirs
 //     contains that key (idle.go), but only if sshd does not log to a journal;

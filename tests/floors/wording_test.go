@@ -25,7 +25,7 @@ var readsOtherText = map[string]string{
 	"masterd/roles/admin_on.go":                     "selectors that people type",
 	"masterd/signer/last_signed.go":                 "errors of raft's stores",
 	"masterd/state/actors.go":                       "the stored format of actors",
-	"noded/system/entry.go":                         "sshd",
+	"noded/system/systemd_entry.go":                 "sshd",
 	"noded/system/systemd_sockets.go":               "systemctl",
 	"noded/system/sshd.go":                          "sshd",
 	"noded/sshcommand/prove.go":                     "errors of x/crypto/ssh",
