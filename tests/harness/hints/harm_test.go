@@ -89,10 +89,10 @@ var mentions = []string{
 	// These have their condition in a way that the test cannot follow.
 	"internal/report/finding/unlock.go AdviseUnlock",                 // see listReplacedConditions
 	"internal/report/readiness/start_files_loss.go ListRestoreSteps", // "then", after the step that erases the state
-	"rpc/advice.go Advise",           // "without a master" precedes the text
-	"rpc/advice.go adviseRecoveryOn", // "only if you trust it; otherwise"
-	"noded/check.go addFailedStart",  // in adviseRejoin
-	"rpc/tier.go",                    // in readdUnlessCopy
+	"rpc/state_copy_advice.go Advise",                                // "without a master" precedes the text
+	"rpc/state_copy_advice.go adviseRecoveryOn",                      // "only if you trust it; otherwise"
+	"noded/check.go addFailedStart",                                  // in adviseRejoin
+	"rpc/tier.go",                                                    // in readdUnlessCopy
 
 	// These do no harm.
 	"tools/cli/people/found.go describeRevoked",  // the person is removed already
