@@ -31,7 +31,7 @@ var readsOtherText = map[string]string{
 	"noded/sshcommand/prove.go":                     "errors of x/crypto/ssh",
 	"noded/sshprobe/client.go":                      "ssh",
 	"noded/sshprobe/login.go":                       "errors of x/crypto/ssh",
-	"seal/keyfile.go":                               "the format of the keyring",
+	"seal/key_file.go":                              "the format of the keyring",
 	"sshkeys/asksshd.go":                            "sshd",
 	"sshkeys/sshdargs.go":                           "sshd",
 	"sshkeys/sshdlog.go":                            "sshd",
