@@ -15,7 +15,7 @@ import (
 func enterModule(t *testing.T, files map[string]string) {
 	t.Helper()
 	files["go.mod"] = "module rolekey\n\ngo 1.26\n"
-	for _, name := range []string{"suite.go", "race.go", "norace.go"} {
+	for _, name := range []string{"suite.go", "race.go", "no_race.go"} {
 		name = "tests/harness/suite/" + name
 		text, err := os.ReadFile("../../" + name)
 		if err != nil {
