@@ -35,10 +35,10 @@ var readsOtherText = map[string]string{
 	"sshkeys/ask_sshd.go":                           "sshd",
 	"sshkeys/sshd_args.go":                          "sshd",
 	"sshkeys/sshd_log.go":                           "sshd",
-	"tools/cli/core/decrypt.go":                     "errors of age",
+	"tools/cli/core/keys_decrypt.go":                "errors of age",
 	"tools/ganeti/host/remote.go":                   "ssh",
 	"tools/ganeti/host/run.go":                      "ssh",
-	"tools/client/failure.go":                       "ssh",
+	"tools/client/ssh_failure.go":                   "ssh",
 	"tools/console/prose.go":                        "Go's network errors, for display only",
 	"tools/console/wrap.go":                         "the syntax of commands, for display only",
 }

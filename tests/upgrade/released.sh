@@ -22,7 +22,7 @@ ROLEKEY_RELEASED=$version go -C "$src" test -vet=off -count=1 -run TestReleased 
 cp "$lists"/* "testdata/$version/"
 
 if [ "$(tail -n 1 releases)" = "$version $commit" ]; then
-	cp ../../tools/cli/optionsrecord_test.go "$src/tools/cli/"
+	cp ../../tools/cli/options_record_test.go "$src/tools/cli/"
 	ROLEKEY_RECORD_OPTIONS=$src/options go -C "$src" test -vet=off -count=1 -run TestRecordOptions ./tools/cli
 	echo "# Release $version. Written by tests/upgrade/released.sh." | cat - "$src/options" >../../tools/cli/optionsreleased.txt
 fi

@@ -69,7 +69,7 @@ var mentions = []string{
 	"noded/enroll/installer.go refuseOtherInterrupted",
 	"noded/enroll/restore.go discardRestore",
 	"tools/cli/misuse.go",
-	"tools/cli/core/onmaster.go CheckOnMaster",
+	"tools/cli/core/on_master.go CheckOnMaster",
 	"tools/cli/jobs/overview.go nameCommand",
 	"tools/cli/nodes/add.go printAdmission",
 
@@ -95,8 +95,8 @@ var mentions = []string{
 	"rpc/tier.go",                                                    // in readdUnlessCopy
 
 	// These do no harm.
-	"tools/cli/people/found.go describeRevoked",  // the person is removed already
-	"tools/ganeti/adopt/checknodes.go checkNode", // Ganeti's command of the same name
+	"tools/cli/people/found.go describeRevoked",   // the person is removed already
+	"tools/ganeti/adopt/check_nodes.go checkNode", // Ganeti's command of the same name
 }
 
 // describePlace returns the file and the function that contain n.
