@@ -5,8 +5,6 @@ import (
 	"time"
 )
 
-//testsum:norace the package starts no goroutines
-
 func TestMeaningOfZero(t *testing.T) {
 	zero, early, late := time.Time{}, time.Unix(1, 0), time.Unix(2, 0)
 	for name, c := range map[string]struct {

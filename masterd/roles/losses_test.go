@@ -18,8 +18,6 @@ import (
 	_ "rolekey/tests/harness/seeded"
 )
 
-//testsum:norace the package starts no goroutines
-
 const recipientKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
 var names = []string{"alice", "bob", "carol"}
