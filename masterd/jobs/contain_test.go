@@ -25,7 +25,7 @@ func TestPanicEndsOnlyItsJob(t *testing.T) {
 	if err := w.newRunner(buggy{w}).RunJob(t.Context(), w.job(id)); err != nil {
 		t.Fatal(err)
 	}
-	if j := w.job(id); j.Status != state.JobError || !strings.Contains(j.Error, "internal error in jobtable/contain_test.go") || engine.NextJob(w.State()) != nil {
+	if j := w.job(id); j.Status != state.JobError || !strings.Contains(j.Error, "internal error in jobs/contain_test.go") || engine.NextJob(w.State()) != nil {
 		t.Errorf("the job is %s: %s", j.Status, j.Error)
 	}
 }

@@ -19,7 +19,7 @@ func TestActsAreConstants(t *testing.T) {
 			return err
 		}
 		// A search converts the names in queries and in logs to acts, but writes no log.
-		isSearch := strings.Contains(filepath.Base(filepath.Dir(path))+"/"+d.Name(), "auditsearch")
+		isSearch := filepath.Base(filepath.Dir(path)) == "auditsearch" || strings.HasPrefix(d.Name(), "audit_search")
 		if !isSearch && literal.MatchString(read(t, path)) {
 			t.Errorf("%s makes an act up: add it to internal/report/audit/acts.go", path)
 		}

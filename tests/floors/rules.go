@@ -198,9 +198,14 @@ var restrictions = []restriction{
 		why:       "it changes who can log in, or ends sessions",
 	},
 	{
-		packages:  []string{"noded/enroll", "noded/blocklist", "noded/services", "noded/hooks", "noded/rolekeys"},
+		packages:  []string{"noded/enroll", "noded/blocklist", "noded/hooks", "noded/rolekeys"},
 		importers: []string{"noded"},
 		why:       "it installs or destroys credentials, or runs scripts as root, so the daemon must check the order",
+	},
+	{
+		packages:  []string{"noded/services"},
+		importers: []string{"noded"},
+		why:       "it installs and destroys the keys and secrets of services",
 	},
 	{
 		packages:  []string{"noded", "masterd"},

@@ -64,7 +64,7 @@ type description struct {
 func describeFormats(t *testing.T) []string {
 	t.Helper()
 	sources := loadSources(t, statePackage, "rolekey/candmap", "rolekey/pki", "rolekey/masterd/opcode",
-		"rolekey/masterd/roles", "rolekey/masterd/engine", "rolekey/masterd/ops/...")
+		"rolekey/masterd/roles", "rolekey/masterd/engine", "rolekey/masterd/ops", "rolekey/masterd/jobs")
 
 	d := &description{t: t}
 	for _, doc := range documents {
