@@ -26,7 +26,7 @@ import (
 // node is raft's leader.
 type candidate struct {
 	d          *Daemon
-	self       *Membership
+	self       *membership
 	keeper     *candmap.Keeper
 	node       *consensus.Node
 	store      *consensus.Store
@@ -55,7 +55,7 @@ type candidate struct {
 
 // newCandidate opens the candidate's files and ports. Before it starts raft and the signer, it checks
 // that the disk has not been restored from an older copy.
-func newCandidate(ctx context.Context, d *Daemon, self *Membership) (*candidate, error) {
+func newCandidate(ctx context.Context, d *Daemon, self *membership) (*candidate, error) {
 	m := &candidate{d: d, self: self, keeper: self.Keeper, memory: memory{began: time.Now(), ended: ctx.Done()}, log: d.log.Named("member")}
 	err := m.connect()
 	if err == nil {

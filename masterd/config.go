@@ -48,7 +48,7 @@ type Config struct {
 	Clocks func() candmap.Clocks
 	Listen func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 
-	// ListenAway listens on an address that may not be assigned to this machine yet.
+	// listenAway listens on an address that may not be assigned to this machine yet.
 	ListenAway  func(ctx context.Context, addr netip.AddrPort) (net.Listener, error)
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
@@ -84,7 +84,7 @@ func (c Config) withDefaults() Config {
 		c.Listen = rpc.Listen
 	}
 	if c.ListenAway == nil {
-		c.ListenAway = ListenAway
+		c.ListenAway = listenAway
 	}
 	if c.ListenLocal == nil {
 		c.ListenLocal = paths.ListenUnix

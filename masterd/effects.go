@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/task"
 )
 
-var _ MembershipObserver = (*Daemon)(nil)
+var _ membershipObserver = (*Daemon)(nil)
 
 // Revoke implements candmap.Effects. It applies a new map to masterd's own RPC server and clients, so
 // that revoked peers lose access before noded acknowledges the map.
@@ -30,7 +30,7 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 // map.
 func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
-// EvictionsChanged implements MembershipObserver. It closes the connections of the voters that root on
+// EvictionsChanged implements membershipObserver. It closes the connections of the voters that root on
 // this node has evicted.
 //
 // It also lets a stopped candidate try to start again. The candidate may have stopped only because one
@@ -47,15 +47,15 @@ func (d *Daemon) EvictionsChanged() {
 	}
 }
 
-// AuthoritiesChanged implements MembershipObserver.
+// AuthoritiesChanged implements membershipObserver.
 func (d *Daemon) AuthoritiesChanged() {
 	if m := d.current(); m != nil {
 		m.server.Reintroduce()
 	}
 }
 
-// ViewTaken implements MembershipObserver.
-func (d *Daemon) ViewTaken(self *Membership) {
+// ViewTaken implements membershipObserver.
+func (d *Daemon) ViewTaken(self *membership) {
 	if self != nil {
 		d.vault.Settle(self.SigningKey())
 		d.recovery.Settle(self.Keeper.View().Map)

@@ -38,7 +38,7 @@ type Daemon struct {
 	vault    *vault.Vault
 	tpm      *vault.Enrollment
 	recovery *recovery.Recovery
-	noded    *MembershipFollower // this node's identity and map, as reported by noded
+	noded    *membershipFollower // this node's identity and map, as reported by noded
 
 	mu        sync.Mutex
 	candidate *candidate // nil if this node is not a candidate, or has not started as one
@@ -85,7 +85,7 @@ func New(cfg Config) *Daemon {
 		Dial:      cfg.Dial,
 	})
 
-	d.noded = NewMembershipFollower(MembershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
+	d.noded = newMembershipFollower(membershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
 	return d
@@ -219,7 +219,7 @@ func (d *Daemon) superviseCandidate(ctx context.Context) error {
 
 // runCandidate creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
 // disk is full.
-func (d *Daemon) runCandidate(ctx context.Context, self *Membership) error {
+func (d *Daemon) runCandidate(ctx context.Context, self *membership) error {
 	m, err := newCandidate(ctx, d, self)
 	if err != nil {
 		return err

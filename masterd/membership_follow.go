@@ -22,59 +22,59 @@ import (
 	"rolekey/rpc"
 )
 
-// MembershipObserver receives notifications of changes from a Follower. Its methods are not called concurrently.
-type MembershipObserver interface {
+// membershipObserver receives notifications of changes from a Follower. Its methods are not called concurrently.
+type membershipObserver interface {
 	candmap.Effects
-	// EvictionsChanged is called when the list returned by MembershipFollower.Evicted has changed.
+	// EvictionsChanged is called when the list returned by membershipFollower.Evicted has changed.
 	EvictionsChanged()
 	// AuthoritiesChanged is called when the CA certificates that the current Node trusts have changed.
 	AuthoritiesChanged()
 	// ViewTaken is called after each report from noded has been applied. The parameter self is the
 	// current Node, or nil if this machine is not in a cluster.
-	ViewTaken(self *Membership)
+	ViewTaken(self *membership)
 }
 
-// MembershipConfig holds the dependencies of a Follower. All fields are required.
-type MembershipConfig struct {
-	Daemon MembershipObserver
+// membershipConfig holds the dependencies of a Follower. All fields are required.
+type membershipConfig struct {
+	Daemon membershipObserver
 	Clocks func() candmap.Clocks
 	Log    *zap.Logger
 }
 
-// MembershipFollower holds the membership information that the local noded reported last. Its methods may be
+// membershipFollower holds the membership information that the local noded reported last. Its methods may be
 // called concurrently.
-type MembershipFollower struct {
-	MembershipConfig
+type membershipFollower struct {
+	membershipConfig
 	applying chan struct{} // acts as a mutex that is held while a report from noded is applied
 
 	mu   sync.Mutex
-	node *Membership // nil if this machine is not known to be in a cluster
+	node *membership // nil if this machine is not known to be in a cluster
 	told bool        // true once a report from noded has been applied
 
 	evicted atomic.Pointer[[]cluster.NodeID]                // evicted nodes; nil until noded reports an eviction
 	hints   atomic.Pointer[map[cluster.NodeID][]netip.Addr] // locally configured node addresses; nil until noded reports
 }
 
-// NewMembershipFollower returns a Follower that knows of no cluster yet.
-func NewMembershipFollower(cfg MembershipConfig) *MembershipFollower {
-	return &MembershipFollower{MembershipConfig: cfg, applying: make(chan struct{}, 1)}
+// newMembershipFollower returns a Follower that knows of no cluster yet.
+func newMembershipFollower(cfg membershipConfig) *membershipFollower {
+	return &membershipFollower{membershipConfig: cfg, applying: make(chan struct{}, 1)}
 }
 
 // Node returns this node's cluster membership, or nil if this machine is not known to be in a cluster.
-func (f *MembershipFollower) Node() *Membership {
+func (f *membershipFollower) Node() *membership {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.node
 }
 
 // Told reports whether a report from noded has been applied since masterd started.
-func (f *MembershipFollower) Told() bool {
+func (f *membershipFollower) Told() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.told
 }
 
-func (f *MembershipFollower) set(n *Membership) {
+func (f *membershipFollower) set(n *membership) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.node = n
@@ -83,7 +83,7 @@ func (f *MembershipFollower) set(n *Membership) {
 
 // Hints returns the addresses that an administrator has configured on this machine for reaching the
 // node id.
-func (f *MembershipFollower) Hints(id cluster.NodeID) []netip.Addr {
+func (f *membershipFollower) Hints(id cluster.NodeID) []netip.Addr {
 	if h := f.hints.Load(); h != nil {
 		return (*h)[id]
 	}
@@ -93,11 +93,11 @@ func (f *MembershipFollower) Hints(id cluster.NodeID) []netip.Addr {
 // Evicts reports whether an administrator on this machine has evicted the candidate id. This masterd
 // exchanges no calls or raft messages with an evicted candidate, signs nothing for it, and does not
 // rely on it for any decision.
-func (f *MembershipFollower) Evicts(id cluster.NodeID) bool { return slices.Contains(f.Evicted(), id) }
+func (f *membershipFollower) Evicts(id cluster.NodeID) bool { return slices.Contains(f.Evicted(), id) }
 
 // Evicted returns the candidates that an administrator on this machine has evicted. The list is
 // persisted by noded.
-func (f *MembershipFollower) Evicted() []cluster.NodeID {
+func (f *membershipFollower) Evicted() []cluster.NodeID {
 	if list := f.evicted.Load(); list != nil {
 		return *list
 	}
@@ -106,7 +106,7 @@ func (f *MembershipFollower) Evicted() []cluster.NodeID {
 
 // Take applies v, a report in which noded sends this node's membership and maps. The report is trusted,
 // because noded runs as root on this machine and has verified its contents.
-func (f *MembershipFollower) Take(ctx context.Context, v *rpc.LocalViewReply) error {
+func (f *membershipFollower) Take(ctx context.Context, v *rpc.LocalViewReply) error {
 	end, err := f.begin(ctx)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (f *MembershipFollower) Take(ctx context.Context, v *rpc.LocalViewReply) er
 
 // begin acquires the lock that serializes the processing of noded's reports, and returns a function
 // that releases it. Without the lock, two concurrent reports could each create a Node.
-func (f *MembershipFollower) begin(ctx context.Context) (end func(), err error) {
+func (f *membershipFollower) begin(ctx context.Context) (end func(), err error) {
 	select {
 	case f.applying <- struct{}{}:
 		return func() { <-f.applying }, nil
@@ -126,7 +126,7 @@ func (f *MembershipFollower) begin(ctx context.Context) (end func(), err error) 
 	}
 }
 
-func (f *MembershipFollower) applyView(ctx context.Context, v *rpc.LocalViewReply) error {
+func (f *membershipFollower) applyView(ctx context.Context, v *rpc.LocalViewReply) error {
 	f.applyEvictions(v.Evicted)
 	f.hints.Store(&v.Hints)
 
@@ -160,7 +160,7 @@ func (f *MembershipFollower) applyView(ctx context.Context, v *rpc.LocalViewRepl
 // update applies the CA certificates and maps in v to the current Node, and returns that Node. It
 // creates a new Node instead if v describes a different membership, or if an administrator made noded
 // accept v's map with "noded trust".
-func (f *MembershipFollower) update(ctx context.Context, v *rpc.LocalViewReply) (*Membership, error) {
+func (f *membershipFollower) update(ctx context.Context, v *rpc.LocalViewReply) (*membership, error) {
 	self := f.Node()
 	if self.Same(v) {
 		changed, err := self.updateRoots(v)
@@ -201,7 +201,7 @@ func isTrustedByRoot(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
 	return false
 }
 
-func (f *MembershipFollower) applyEvictions(list []rpc.Eviction) {
+func (f *membershipFollower) applyEvictions(list []rpc.Eviction) {
 	var ids []cluster.NodeID
 	for _, e := range list {
 		ids = append(ids, e.Node)

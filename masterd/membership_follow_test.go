@@ -22,10 +22,10 @@ func (idle) Revoke(context.Context, *candmap.View, *candmap.View) {}
 func (idle) Apply(context.Context, *candmap.View) error           { return nil }
 func (idle) EvictionsChanged()                                    {}
 func (idle) AuthoritiesChanged()                                  {}
-func (idle) ViewTaken(*Membership)                                {}
+func (idle) ViewTaken(*membership)                                {}
 
-func follower() *MembershipFollower {
-	return NewMembershipFollower(MembershipConfig{Daemon: idle{}, Clocks: candmap.SystemClocks, Log: zap.NewNop()})
+func follower() *membershipFollower {
+	return newMembershipFollower(membershipConfig{Daemon: idle{}, Clocks: candmap.SystemClocks, Log: zap.NewNop()})
 }
 
 // TestTakeAtOnce: at a start noded tells and masterd asks at the same time.
@@ -34,7 +34,7 @@ func TestTakeAtOnce(t *testing.T) {
 	for range 20 {
 		f, v := follower(), bootstraptest.View(t, bootstraptest.Layout(t))
 		var mu sync.Mutex
-		seen := map[*Membership]bool{}
+		seen := map[*membership]bool{}
 		var all sync.WaitGroup
 		for range 8 {
 			all.Go(func() {

@@ -19,9 +19,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Membership describes this node's membership in its cluster. A new Node is created when the node joins or is
+// membership describes this node's membership in its cluster. A new Node is created when the node joins or is
 // re-added. The contents of Roots and Keeper change during a Node's lifetime.
-type Membership struct {
+type membership struct {
 	Cluster     cluster.UUID
 	UUID        cluster.NodeID
 	Incarnation uint64
@@ -31,8 +31,8 @@ type Membership struct {
 	Keeper      *candmap.Keeper            // the maps that noded verified
 }
 
-func (f *MembershipFollower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Membership, error) {
-	n := &Membership{
+func (f *membershipFollower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*membership, error) {
+	n := &membership{
 		Cluster:     v.Cluster,
 		UUID:        v.Node,
 		Incarnation: v.Incarnation,
@@ -68,12 +68,12 @@ func (f *MembershipFollower) newNode(ctx context.Context, v *rpc.LocalViewReply)
 
 // Same reports whether v describes the same membership as n: the same cluster, node, incarnation and
 // ports. It returns false if n is nil.
-func (n *Membership) Same(v *rpc.LocalViewReply) bool {
+func (n *membership) Same(v *rpc.LocalViewReply) bool {
 	return n != nil && n.Cluster == v.Cluster && n.UUID == v.Node && n.Incarnation == v.Incarnation && n.Ports == v.Ports
 }
 
 // updateRoots stores the CA certificates that noded trusts, and reports whether they changed.
-func (n *Membership) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
+func (n *membership) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 	ders := v.CAs
 	if len(ders) == 0 {
 		ders = [][]byte{v.CA}
@@ -103,7 +103,7 @@ func rootsOf(ders [][]byte) (*pki.Roots, error) {
 
 // deliver passes the maps that noded reported in v to n.Keeper. A map that is already known or outdated
 // is not an error.
-func (n *Membership) deliver(ctx context.Context, v *rpc.LocalViewReply) error {
+func (n *membership) deliver(ctx context.Context, v *rpc.LocalViewReply) error {
 	_, err := n.Keeper.Deliver(ctx, append(v.Chain, v.Map), v.Docs)
 	if errors.Is(err, candmap.ErrKnown) || cluster.CodeOf(err) == cluster.CodeMapOlder {
 		return nil
@@ -112,10 +112,10 @@ func (n *Membership) deliver(ctx context.Context, v *rpc.LocalViewReply) error {
 }
 
 // Name returns this node's name as listed in the roster.
-func (n *Membership) Name() cluster.Name { return n.NameOf(n.UUID) }
+func (n *membership) Name() cluster.Name { return n.NameOf(n.UUID) }
 
 // NameOf returns the name of the node id, or "" if the roster does not list the node.
-func (n *Membership) NameOf(id cluster.NodeID) cluster.Name {
+func (n *membership) NameOf(id cluster.NodeID) cluster.Name {
 	if r := n.Keeper.View().Roster; r != nil {
 		if e := r.Node(id); e != nil {
 			return e.Name
@@ -125,13 +125,13 @@ func (n *Membership) NameOf(id cluster.NodeID) cluster.Name {
 }
 
 // Listed reports whether the map lists this node as a candidate.
-func (n *Membership) Listed() bool {
+func (n *membership) Listed() bool {
 	m := n.Keeper.View().Map
 	return m != nil && m.Candidate(n.UUID) != nil
 }
 
 // SigningKey returns the signing key that the map lists for this node, or nil.
-func (n *Membership) SigningKey() candmap.SigningKey {
+func (n *membership) SigningKey() candmap.SigningKey {
 	if n == nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 func (m *candidate) serveRAPI(ctx context.Context) error {
 	cfg := &m.d.cfg
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
-	return RunRAPIServer(ctx, RAPIServerConfig{
+	return runRAPIServer(ctx, rapiServerConfig{
 		Handler:       m.d.activity.trackRequests(rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write)),
 		Self:          m.self,
 		Raft:          m.node,

@@ -22,23 +22,23 @@ import (
 // listenRetry is how long the server waits before it tries again to listen.
 const listenRetry = 5 * time.Second
 
-// RAPIServerRaft gives access to the replicated state, from which the server reads the current master and the
+// rapiServerRaft gives access to the replicated state, from which the server reads the current master and the
 // cluster address.
-type RAPIServerRaft interface {
+type rapiServerRaft interface {
 	State() *state.State
 	Watch() <-chan struct{}
 }
 
-// RAPIServerConfig configures the server. All fields except Addresses and IsClockAgreed are required.
-type RAPIServerConfig struct {
+// rapiServerConfig configures the server. All fields except Addresses and IsClockAgreed are required.
+type rapiServerConfig struct {
 	Handler   http.Handler
-	Self      *Membership
-	Raft      RAPIServerRaft
+	Self      *membership
+	Raft      rapiServerRaft
 	Known     func() (*state.State, error) // returns the state from which the TLS certificate is built
 	Addresses []netip.Addr                 // the addresses that masterd listens on; empty if it listens on all
 	Listen    func(ctx context.Context, port uint16) ([]net.Listener, error)
 
-	// ListenAway listens on an IP address that may not be assigned to this machine yet.
+	// listenAway listens on an IP address that may not be assigned to this machine yet.
 	ListenAway func(ctx context.Context, addr netip.AddrPort) (net.Listener, error)
 	Now        func() time.Time
 	Log        *zap.Logger
@@ -48,10 +48,10 @@ type RAPIServerConfig struct {
 	IsClockAgreed func() bool
 }
 
-// RunRAPIServer serves the remote API until ctx is canceled. If it cannot listen, for example because the port is
+// runRAPIServer serves the remote API until ctx is canceled. If it cannot listen, for example because the port is
 // in use, it keeps retrying.
-func RunRAPIServer(ctx context.Context, cfg RAPIServerConfig) error {
-	s := &server{RAPIServerConfig: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
+func runRAPIServer(ctx context.Context, cfg rapiServerConfig) error {
+	s := &server{rapiServerConfig: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
 
 	g := task.New(ctx)
 	g.Go("own addresses", func(ctx context.Context) error {
@@ -72,7 +72,7 @@ func RunRAPIServer(ctx context.Context, cfg RAPIServerConfig) error {
 }
 
 type server struct {
-	RAPIServerConfig
+	rapiServerConfig
 	certs   *certificates
 	address atomic.Pointer[heldAddress] // nil unless this node holds the cluster address, or has just lost it
 }
@@ -108,8 +108,8 @@ func begin(ctx context.Context, do func(context.Context)) (end func()) {
 	return func() { cancel(); <-done }
 }
 
-// ListenAway listens on an IP address that may not be assigned to this machine yet.
-func ListenAway(ctx context.Context, addr netip.AddrPort) (net.Listener, error) {
+// listenAway listens on an IP address that may not be assigned to this machine yet.
+func listenAway(ctx context.Context, addr netip.AddrPort) (net.Listener, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
 		// The IPv4 option IP_FREEBIND also works on IPv6 sockets.

@@ -27,14 +27,14 @@ func (r *fakeRaft) Watch() <-chan struct{} { return r.changed }
 // keeps its context and its listener, and a waiting read ends.
 func TestLostAddressEndsReadsAndKeepsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		self := &Membership{}
+		self := &membership{}
 		self.UUID = cluster.NodeID{1}
 		params := state.Params{MasterAddress: &cluster.MasterAddress{Address: netip.MustParsePrefix("192.0.2.9/24")}}
 		raft := &fakeRaft{changed: make(chan struct{})}
 		raft.state.Store(&state.State{Master: self.UUID, Params: params})
 
 		wait := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		s := &server{RAPIServerConfig: RAPIServerConfig{Handler: wait, Self: self, Raft: raft, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}}
+		s := &server{rapiServerConfig: rapiServerConfig{Handler: wait, Self: self, Raft: raft, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}}
 		var listens atomic.Bool
 		go s.followAddress(t.Context(), func(ctx context.Context, _ netip.AddrPort) {
 			listens.Store(true)

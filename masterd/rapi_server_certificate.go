@@ -21,10 +21,10 @@ import (
 // itself, and keeps the private key only in memory.
 type certificates struct {
 	state func() (*state.State, error)
-	self  *Membership
+	self  *membership
 	now   func() time.Time
 
-	isClockAgreed func() bool // see RAPIServerConfig.IsClockAgreed; may be nil
+	isClockAgreed func() bool // see rapiServerConfig.IsClockAgreed; may be nil
 
 	mu     sync.Mutex
 	cached *tls.Certificate
@@ -76,7 +76,7 @@ func (c *certificates) isDue() bool {
 
 // listNamesAndAddresses lists the names and addresses at which clients reach the candidate self. They
 // include the loopback names, for clients on the candidate and for SSH tunnels to it.
-func listNamesAndAddresses(s *state.State, self *Membership) (names []cluster.Name, addrs []netip.Addr) {
+func listNamesAndAddresses(s *state.State, self *membership) (names []cluster.Name, addrs []netip.Addr) {
 	addrs = self.Addresses
 	if n := s.Node(self.UUID); n != nil {
 		names = append(names, n.Name)

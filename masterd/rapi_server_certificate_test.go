@@ -29,7 +29,7 @@ func TestCertificateNames(t *testing.T) {
 	if s.CA.Key, err = ca.MarshalKey(); err != nil {
 		t.Fatal(err)
 	}
-	c := &certificates{state: func() (*state.State, error) { return s, nil }, self: &Membership{UUID: self.UUID}, now: time.Now}
+	c := &certificates{state: func() (*state.State, error) { return s, nil }, self: &membership{UUID: self.UUID}, now: time.Now}
 
 	for _, tt := range []struct {
 		self, other cluster.Name

@@ -10,7 +10,7 @@ import (
 // TestListenAway: an address that this machine does not have can be listened on.
 func TestListenAway(t *testing.T) {
 	for _, addr := range []string{"192.0.2.77:0", "[2001:db8::77]:0"} {
-		l, err := ListenAway(t.Context(), netip.MustParseAddrPort(addr))
+		l, err := listenAway(t.Context(), netip.MustParseAddrPort(addr))
 		if err != nil {
 			if probe, no := new(net.ListenConfig).Listen(t.Context(), "tcp", "[::1]:0"); no != nil && addr[0] == '[' {
 				t.Skipf("no IPv6 here: %v", no)

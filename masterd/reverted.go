@@ -68,7 +68,7 @@ func (d *Daemon) adviseStopped(ctx context.Context, withMaster string) string {
 }
 
 // listOtherCandidates returns the other candidates of the newest map, except evicted ones.
-func (d *Daemon) listOtherCandidates(self *Membership) []candmap.Candidate {
+func (d *Daemon) listOtherCandidates(self *membership) []candmap.Candidate {
 	if self == nil {
 		return nil
 	}

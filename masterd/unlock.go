@@ -20,7 +20,7 @@ import (
 
 // recordOpenError records err as the reason why the candidate's keys cannot be opened. It does not log the
 // same reason twice in a row, because mayStart tries again at every beacon.
-func (d *Daemon) recordOpenError(self *Membership, err error) {
+func (d *Daemon) recordOpenError(self *membership, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
 		err = vault.MakeLockedError(self.Name())

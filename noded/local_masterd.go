@@ -37,8 +37,8 @@ const (
 	maxCertificate = 64 << 10
 )
 
-// LocalMasterd is a client for the masterd on this machine, which may not be running.
-type LocalMasterd struct {
+// localMasterd is a client for the masterd on this machine, which may not be running.
+type localMasterd struct {
 	at     paths.Layout
 	client *rpc.LocalClient
 
@@ -58,11 +58,11 @@ type LocalMasterd struct {
 	unresponsive atomic.Bool // true if the last attempt to send a view to masterd timed out
 }
 
-// NewLocalMasterd returns a client for the masterd in the directory layout at. dial connects to the unix socket at
+// newLocalMasterd returns a client for the masterd in the directory layout at. dial connects to the unix socket at
 // the given path.
-func NewLocalMasterd(at paths.Layout, dial func(ctx context.Context, path string) (net.Conn, error)) *LocalMasterd {
+func newLocalMasterd(at paths.Layout, dial func(ctx context.Context, path string) (net.Conn, error)) *localMasterd {
 	there := func(ctx context.Context) (net.Conn, error) { return dial(ctx, at.MasterdSock()) }
-	return &LocalMasterd{at: at, client: rpc.NewLocalClient(there), sendLock: make(chan struct{}, 1)}
+	return &localMasterd{at: at, client: rpc.NewLocalClient(there), sendLock: make(chan struct{}, 1)}
 }
 
 // isNotRunning reports whether err, the error of a request to masterd, means that masterd is not running.
@@ -72,14 +72,14 @@ func isNotRunning(err error) bool {
 
 // Running returns nil if masterd answers a request. If masterd is not running, the error includes a
 // hint on how to start it.
-func (l *LocalMasterd) Running(ctx context.Context) error {
+func (l *localMasterd) Running(ctx context.Context) error {
 	ctx, cancel := slack.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err := l.Keys(ctx)
 	return l.explain(err)
 }
 
-func (l *LocalMasterd) explain(err error) error {
+func (l *localMasterd) explain(err error) error {
 	if err == nil || !isNotRunning(err) {
 		return err
 	}
@@ -88,48 +88,48 @@ func (l *LocalMasterd) explain(err error) error {
 }
 
 // Keys asks masterd which of the candidate keys it holds.
-func (l *LocalMasterd) Keys(ctx context.Context) (rpc.LocalKeysReply, error) {
+func (l *localMasterd) Keys(ctx context.Context) (rpc.LocalKeysReply, error) {
 	var reply rpc.LocalKeysReply
 	err := l.client.Do(ctx, http.MethodGet, rpc.LocalKeysState, nil, &reply)
 	return reply, err
 }
 
 // Bootstrap asks masterd to create the initial state of a new cluster.
-func (l *LocalMasterd) Bootstrap(ctx context.Context, r rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
+func (l *localMasterd) Bootstrap(ctx context.Context, r rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
 	return postRequest[rpc.BootstrapReply](ctx, l, requestTimeout, rpc.LocalBootstrap, r)
 }
 
 // CreateKeys asks masterd to generate this node's candidate keys, or to install its candidate
 // certificate.
-func (l *LocalMasterd) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
+func (l *localMasterd) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	return postRequest[rpc.CandidateKeys](ctx, l, requestTimeout, rpc.LocalKeysCreate, r)
 }
 
 // Revive asks masterd to recover the cluster from this node's copy of the state, so that it can
 // continue without the other candidates.
-func (l *LocalMasterd) Revive(ctx context.Context, r rpc.ReviveRequest) (rpc.ReviveReply, error) {
+func (l *localMasterd) Revive(ctx context.Context, r rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	return postRequest[rpc.ReviveReply](ctx, l, recoveryTimeout, rpc.LocalRevive, r)
 }
 
 // Refound asks masterd to restore the cluster state from a backup, so that the cluster continues on
 // this node.
-func (l *LocalMasterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.RefoundReply, error) {
+func (l *localMasterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.RefoundReply, error) {
 	return postRequest[rpc.RefoundReply](ctx, l, recoveryTimeout, rpc.LocalRefound, r)
 }
 
 // TakeNews returns and clears the maps and the beacon that masterd has offered to noded, or returns nil
 // if there are none. masterd offers them because noded may have lost them in a restart.
-func (l *LocalMasterd) TakeNews() *rpc.MapPull { return l.news.Swap(nil) }
+func (l *localMasterd) TakeNews() *rpc.MapPull { return l.news.Swap(nil) }
 
 // TakeRecovery returns and clears the map that masterd has offered after a cluster recovery, or returns
 // nil if there is none. masterd offers the recovery's map in case noded has not received it.
-func (l *LocalMasterd) TakeRecovery() *rpc.MapDelivery { return l.offered.Swap(nil) }
+func (l *localMasterd) TakeRecovery() *rpc.MapDelivery { return l.offered.Swap(nil) }
 
 // Close closes the connections to masterd.
-func (l *LocalMasterd) Close() { l.client.Close() }
+func (l *localMasterd) Close() { l.client.Close() }
 
 // postRequest sends a request to masterd, and returns its answer.
-func postRequest[Reply, Request any](ctx context.Context, l *LocalMasterd, limit time.Duration, path string, r Request) (reply Reply, err error) {
+func postRequest[Reply, Request any](ctx context.Context, l *localMasterd, limit time.Duration, path string, r Request) (reply Reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err = l.client.Do(ctx, http.MethodPost, path, r, &reply)

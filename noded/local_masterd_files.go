@@ -18,7 +18,7 @@ import (
 //   - If masterd is not running or reports success, noded deletes all remaining candidate files.
 //   - If masterd hangs or fails, noded deletes only the keys, since the other files may be in
 //     use, and reports the incomplete cleanup in the reply's Problems.
-func (l *LocalMasterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, error) {
+func (l *localMasterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, error) {
 	ctx, cancel := context.WithTimeout(caller, requestTimeout)
 	defer cancel()
 
@@ -45,7 +45,7 @@ func (l *LocalMasterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply,
 // remove erases files from masterd's directory. It follows no symbolic links there, because masterd
 // controls the directory. It also removes the file with the lock key, which decrypts masterd's keyring
 // if autolock is on.
-func (l *LocalMasterd) remove(files ...string) rpc.KeyDestroyReply {
+func (l *localMasterd) remove(files ...string) rpc.KeyDestroyReply {
 	var names []string
 	for _, p := range files {
 		names = append(names, filepath.Base(p))
@@ -59,7 +59,7 @@ func (l *LocalMasterd) remove(files ...string) rpc.KeyDestroyReply {
 
 // Present returns the paths of the candidate files that exist in masterd's directory, including
 // leftover temporary files.
-func (l *LocalMasterd) Present() ([]string, error) {
+func (l *localMasterd) Present() ([]string, error) {
 	found, err := atomicfile.Leftovers(l.at.MasterdDir())
 	for _, p := range l.at.CandidateFiles() {
 		if _, err := os.Lstat(p); err == nil {
@@ -71,7 +71,7 @@ func (l *LocalMasterd) Present() ([]string, error) {
 
 // Certificate returns the digest of the candidate certificate in masterd's directory, without checking
 // who put it there. It returns false if the file cannot be read or parsed.
-func (l *LocalMasterd) Certificate() (cluster.Digest, bool) {
+func (l *localMasterd) Certificate() (cluster.Digest, bool) {
 	text, err := atomicfile.ReadPlain(l.at.CandidateCert(), maxCertificate)
 	if err != nil {
 		return cluster.Digest{}, false

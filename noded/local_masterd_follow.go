@@ -31,7 +31,7 @@ type fileID struct {
 // The argument "acts" is true if v lists this node as a candidate. The callback "current" reports
 // whether v is still in force. The callback "reply" builds the message to send. It receives the last
 // view that this masterd process has confirmed, or nil.
-func (l *LocalMasterd) Tell(ctx context.Context, v *candmap.View, acts bool, current func() bool, reply func(since *candmap.View) rpc.LocalViewReply) error {
+func (l *localMasterd) Tell(ctx context.Context, v *candmap.View, acts bool, current func() bool, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	if acts {
 		l.MayAct()
 	}
@@ -45,14 +45,14 @@ func (l *LocalMasterd) Tell(ctx context.Context, v *candmap.View, acts bool, cur
 // LimitWait returns a context for Tell, which has a short timeout if the last attempt to send masterd a
 // view timed out. Otherwise a hanging masterd would delay this node's acknowledgements of maps so much
 // that the master would consider noded dead, too.
-func (l *LocalMasterd) LimitWait(ctx context.Context) (context.Context, context.CancelFunc) {
+func (l *localMasterd) LimitWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	if l.unresponsive.Load() {
 		return context.WithTimeout(ctx, slack.Add(sendViewTimeout)/8)
 	}
 	return context.WithCancel(ctx)
 }
 
-func (l *LocalMasterd) sendView(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
+func (l *localMasterd) sendView(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	ctx, cancel := slack.WithTimeout(ctx, sendViewTimeout)
 	defer cancel()
 
@@ -96,7 +96,7 @@ func (l *LocalMasterd) sendView(ctx context.Context, v *candmap.View, reply func
 	return fmt.Errorf("masterd on this node did not confirm the map: %w", err)
 }
 
-func (l *LocalMasterd) setConfirmed(t told) {
+func (l *localMasterd) setConfirmed(t told) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.told = t
@@ -104,7 +104,7 @@ func (l *LocalMasterd) setConfirmed(t told) {
 
 // lastConfirmedView returns the last view that the masterd process behind the socket has
 // confirmed, or nil.
-func (l *LocalMasterd) lastConfirmedView(socket fileID) *candmap.View {
+func (l *localMasterd) lastConfirmedView(socket fileID) *candmap.View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.told.socket != socket {
@@ -115,17 +115,17 @@ func (l *LocalMasterd) lastConfirmedView(socket fileID) *candmap.View {
 
 // Locked reports whether masterd, according to its latest answer, is waiting for somebody to unlock
 // this candidate's keys.
-func (l *LocalMasterd) Locked() bool { return l.locked.Load() }
+func (l *localMasterd) Locked() bool { return l.locked.Load() }
 
 // recordLockState records from masterd's answer whether its keys are locked and whether it is still starting.
-func (l *LocalMasterd) recordLockState(locked, starting bool) {
+func (l *localMasterd) recordLockState(locked, starting bool) {
 	l.locked.Store(locked)
 	l.needsLockCheck.Store(locked || starting)
 }
 
 // LookLocked refreshes the result of Locked by querying masterd. It does nothing unless masterd was
 // locked or still starting at its last answer.
-func (l *LocalMasterd) LookLocked(ctx context.Context) {
+func (l *localMasterd) LookLocked(ctx context.Context) {
 	if !l.needsLockCheck.Load() {
 		return
 	}
@@ -138,7 +138,7 @@ func (l *LocalMasterd) LookLocked(ctx context.Context) {
 
 // MayAct records that masterd is being given a map that lists this node as a candidate, so that Idle
 // returns false.
-func (l *LocalMasterd) MayAct() {
+func (l *localMasterd) MayAct() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = true
@@ -147,7 +147,7 @@ func (l *LocalMasterd) MayAct() {
 // markIdle records that masterd has confirmed a view in which this node is not a candidate. It does so
 // only if the callback reports that this view is still the latest, because MayAct may already have been
 // called for a newer view.
-func (l *LocalMasterd) markIdle(newest func() bool) {
+func (l *localMasterd) markIdle(newest func() bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = l.acts && !newest()
@@ -156,13 +156,13 @@ func (l *LocalMasterd) markIdle(newest func() bool) {
 // Idle reports whether masterd has nothing to enforce. masterd becomes idle when it confirms a map in
 // which this node is not a candidate. It stays idle until it is given a map that lists this node as a
 // candidate.
-func (l *LocalMasterd) Idle() bool {
+func (l *localMasterd) Idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.told.view != nil && !l.acts
 }
 
-func (l *LocalMasterd) hasConfirmed(t told) bool {
+func (l *localMasterd) hasConfirmed(t told) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.told == t
@@ -171,14 +171,14 @@ func (l *LocalMasterd) hasConfirmed(t told) bool {
 // Untold reports whether the view v still has to be sent to masterd. That is the case until masterd
 // confirms v, and again after masterd restarts. Untold returns false if masterd's socket does not
 // exist.
-func (l *LocalMasterd) Untold(v *candmap.View) bool {
+func (l *localMasterd) Untold(v *candmap.View) bool {
 	socket, ok := l.socket()
 	return ok && !l.hasConfirmed(told{socket, v})
 }
 
 // Forget sends masterd an empty view, which makes it forget the cluster. It returns nil if masterd is
 // not running.
-func (l *LocalMasterd) Forget(ctx context.Context) error {
+func (l *localMasterd) Forget(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -199,7 +199,7 @@ func (l *LocalMasterd) Forget(ctx context.Context) error {
 
 // socket returns the identity of masterd's socket file, or false if there is none. masterd recreates
 // the socket at each start, so the result identifies one masterd process.
-func (l *LocalMasterd) socket() (fileID, bool) {
+func (l *localMasterd) socket() (fileID, bool) {
 	var st syscall.Stat_t
 	if err := syscall.Lstat(l.at.MasterdSock(), &st); err != nil {
 		return fileID{}, false

@@ -34,7 +34,7 @@ func TestLockedSoonAfterTheStart(t *testing.T) {
 	go func() { ended <- rpc.ServeLocal(ctx, l, mux) }()
 	defer func() { cancel(); <-ended }()
 
-	masterd := NewLocalMasterd(at, func(ctx context.Context, path string) (net.Conn, error) {
+	masterd := newLocalMasterd(at, func(ctx context.Context, path string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	})
 	defer masterd.Close()

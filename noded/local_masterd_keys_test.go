@@ -37,7 +37,7 @@ func candidateFiles(t *testing.T) paths.Layout {
 func TestG5KeysGoUnderAMasterdThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		at := candidateFiles(t)
-		masterd := NewLocalMasterd(at, func(context.Context, string) (net.Conn, error) {
+		masterd := newLocalMasterd(at, func(context.Context, string) (net.Conn, error) {
 			here, there := net.Pipe() // nobody reads from it
 			t.Cleanup(func() { _ = there.Close() })
 			return here, nil
@@ -78,7 +78,7 @@ func TestG5KeysGoUnderAMasterdThatFails(t *testing.T) {
 		if err := errors.Join(os.WriteFile(precious, nil, 0o600), os.Remove(at.CandidateKey()), os.Symlink(precious, at.CandidateKey())); err != nil {
 			t.Fatal(err)
 		}
-		masterd := NewLocalMasterd(at, answering(t, func() (any, error) {
+		masterd := newLocalMasterd(at, answering(t, func() (any, error) {
 			return rpc.KeyDestroyReply{Problems: []string{"remove signing.key: operation not permitted"}}, c.answer
 		}))
 		reply, err := masterd.DestroyKeys(t.Context())
@@ -121,7 +121,7 @@ func answering(t *testing.T, answer func() (any, error)) func(context.Context, s
 // TestG5KeysGoWithoutMasterd, and with them all that is sealed.
 func TestG5KeysGoWithoutMasterd(t *testing.T) {
 	at := candidateFiles(t)
-	masterd := NewLocalMasterd(at, func(context.Context, string) (net.Conn, error) {
+	masterd := newLocalMasterd(at, func(context.Context, string) (net.Conn, error) {
 		return nil, &os.PathError{Op: "connect", Err: os.ErrNotExist}
 	})
 	reply, err := masterd.DestroyKeys(t.Context())

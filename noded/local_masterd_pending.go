@@ -17,7 +17,7 @@ const statusTimeout = 500 * time.Millisecond
 // ListPending returns the work that masterd has not finished yet. That includes confirming v, the map
 // in force. The argument "acts" is true if v lists this node as a candidate. A stopped masterd is
 // reported as pending work only on a candidate.
-func (l *LocalMasterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
+func (l *localMasterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
 	ctx, cancel := slack.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	untold := l.Untold(v)

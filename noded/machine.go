@@ -22,14 +22,14 @@ type machine struct {
 	sshd    *sshd.Server
 	command *sshcommand.Command
 	keys    *rootkey.Set // root's SSH keys for logging in to other nodes
-	masterd *LocalMasterd
+	masterd *localMasterd
 	crash   func(step string) error // test hook that injects a failure before the named step; normally nil
 
 	searching chan struct{} // semaphore held while the audit logs are searched
 }
 
 func newMachine(cfg *Config) *machine {
-	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: NewLocalMasterd(cfg.Paths, cfg.DialLocal)}
+	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: newLocalMasterd(cfg.Paths, cfg.DialLocal)}
 	m.searching = make(chan struct{}, 1)
 
 	m.command = sshcommand.New(sshcommand.Config{

@@ -17,9 +17,9 @@ import (
 // pieces are written literally, because the instruction would not save space.
 const minCopy = 8
 
-// ErrInvalidDelta is returned by Apply if a delta is malformed, refers to bytes outside the base, or would
+// errInvalidDelta is returned by Apply if a delta is malformed, refers to bytes outside the base, or would
 // produce a result that exceeds the size limit.
-var ErrInvalidDelta = errors.New("the delta is not valid")
+var errInvalidDelta = errors.New("the delta is not valid")
 
 // splitPieces splits text after each closing brace, so that a change to one JSON object leaves the
 // pieces of the other objects intact.
@@ -76,14 +76,14 @@ func MakeDelta(base, next []byte) []byte {
 	return w.out
 }
 
-// ApplyDelta applies delta to base and returns the resulting text. It returns ErrInvalidDelta if the delta is
+// ApplyDelta applies delta to base and returns the resulting text. It returns errInvalidDelta if the delta is
 // invalid or the result would exceed limit bytes.
 func ApplyDelta(base, delta []byte, limit int) ([]byte, error) {
 	var out []byte
 	for len(delta) > 0 {
 		piece, rest, ok := readInstruction(base, delta)
 		if !ok || len(piece) > limit-len(out) {
-			return nil, ErrInvalidDelta
+			return nil, errInvalidDelta
 		}
 		out = append(out, piece...)
 		delta = rest

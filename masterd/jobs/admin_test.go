@@ -159,7 +159,7 @@ func TestG7AdminCrash(t *testing.T) {
 		w := newWorld(t, 3, 1)
 		key := personalKey(t)
 		w.finish(w.submit(admin("alice", `"new":true,"ssh":`+keyJSON(t, key))))
-		w.remaining = remaining.List{makeEntry(MakePersonHolder("alice"), 3, remaining.UnmanagedLine, remaining.Open)}
+		w.remaining = remaining.List{makeEntry(makePersonHolder("alice"), 3, remaining.UnmanagedLine, remaining.Open)}
 		w.calls, w.dieAt, w.after = nil, i/2, i%2 == 1
 		id := w.submit(admin("alice", `"remove":true,"force":true`))
 		over = w.reign(id) == nil

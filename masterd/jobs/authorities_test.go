@@ -256,7 +256,7 @@ func TestG5OlderStateWaitsForRoot(t *testing.T) {
 
 // TestLockedClusterRenewsAuthorities: their keys were readable on the disks.
 func TestLockedClusterRenewsAuthorities(t *testing.T) {
-	if !slices.Contains(LockRenews, StepRenewAuthorities) {
+	if !slices.Contains(lockRenews, stepRenewAuthorities) {
 		t.Error("the keys of authorities stay")
 	}
 }

@@ -27,7 +27,7 @@ func (m *machine) certs(n *state.Node) *certSide {
 	if c.used == nil {
 		c.used, c.cert, c.next = map[string]cluster.Digest{}, map[string][]byte{}, map[string]crypto.Signer{}
 	}
-	for _, kind := range ListCertKinds(n) {
+	for _, kind := range listCertKinds(n) {
 		if _, ok := c.used[kind]; !ok {
 			c.used[kind] = n.Pins(kind)[0]
 		}
@@ -81,7 +81,7 @@ func (w *world) CertInstall(ctx context.Context, node cluster.NodeID, r rpc.Cert
 		}
 		c := m.certs(n)
 		for _, order := range r.Certificates {
-			pin, err := FindPin(n, order)
+			pin, err := findPin(n, order)
 			if err != nil {
 				w.t.Errorf("%s is to use what is not listed: %v", n.Name, err)
 				return err
@@ -143,7 +143,7 @@ func (w *world) renewed() error {
 		if !n.RenewBefore.IsZero() {
 			return fmt.Errorf("%s is marked", n.Name)
 		}
-		for _, kind := range ListCertKinds(n) {
+		for _, kind := range listCertKinds(n) {
 			if pins := n.Pins(kind); len(pins) != 1 || m.cert.cert[kind] == nil || pins[0] != m.cert.used[kind] {
 				return fmt.Errorf("%s: %d digests of %s, or not the one in use", n.Name, len(pins), kind)
 			}

@@ -14,8 +14,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// ClusterOperations lists the operations that this package implements, each bound to its plan function.
-var ClusterOperations = []engine.Operation{
+// clusterOperations lists the operations that this package implements, each bound to its plan function.
+var clusterOperations = []engine.Operation{
 	engine.Bind(ops.ClusterSetParams, setParams).Afterward(checkAuthorizeCommand),
 	engine.Bind(ops.ClusterRename, renameCluster),
 	engine.Bind(ops.ClusterRedistConf, redistributeMap),

@@ -189,7 +189,7 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 			m.addOutcome(textform.VerifyNotice, f, "a repair would see to it that "+what)
 			m.done[key] = nil
 			if f.Repair == verify.RepairPool {
-				PreviewPool(ctx, m.r, m.r.State(), cluster.NodeID{})
+				previewPool(ctx, m.r, m.r.State(), cluster.NodeID{})
 			}
 		} else {
 			m.done[key] = do(ctx)
@@ -356,7 +356,7 @@ func queueJob[R any](ctx context.Context, r *engine.Run, job *ops.Job[R], req R)
 }
 
 func (m *repairer) fillPool(ctx context.Context) error {
-	if err := FillPool(ctx, m.r, cluster.NodeID{}); err != nil {
+	if err := fillPool(ctx, m.r, cluster.NodeID{}); err != nil {
 		return err
 	}
 	if p := roles.Pool(m.r.State()); p.Now < p.Should {

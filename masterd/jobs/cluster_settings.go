@@ -38,7 +38,7 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	// same request is judged after the commit.
 	isJudgedFirst := after.SSH().KeySpec() != s.Params.SSH().KeySpec() && !opcode.ParseRequest(r.Body()).IsRevocation()
 	if isJudgedFirst {
-		if err := CheckKeyType(ctx, r, after); err != nil {
+		if err := checkKeyType(ctx, r, after); err != nil {
 			return nil, err
 		}
 	}
@@ -48,20 +48,20 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 		left.AddStep(roles.StepPool)
 		if r.DryRun {
 			next := r.SimulateCommand(state.KindParamsChange, state.ParamsChange{Params: patch})
-			PreviewPool(ctx, r, next, cluster.NodeID{})
+			previewPool(ctx, r, next, cluster.NodeID{})
 		}
 		if m, ok := roles.StayNotice(s, after.CandidatePoolSize); ok {
 			r.ReportMessages(m)
 		}
 	}
 
-	FollowSettings(left, s, after)
+	followSettings(left, s, after)
 	r.ReportMessages(slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after))...)
 	result, err := r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: patch, Job: u}
 	})
 	if err == nil && !isJudgedFirst {
-		ReportKeyType(ctx, r, s.Params, after)
+		reportKeyType(ctx, r, s.Params, after)
 	}
 	return result, err
 }

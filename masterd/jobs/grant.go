@@ -22,12 +22,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// GrantOperations lists the operations that this package implements, each bound to its plan function.
-var GrantOperations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}
+// grantOperations lists the operations that this package implements, each bound to its plan function.
+var grantOperations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}
 
-// NewCertificatesLimit is how long a node may take to obtain new certificates. It allows for all nodes
+// newCertificatesLimit is how long a node may take to obtain new certificates. It allows for all nodes
 // requesting them from the same master.
-const NewCertificatesLimit = 30 * time.Second
+const newCertificatesLimit = 30 * time.Second
 
 // awaitGrants waits until the nodes have installed their configured grants, and reports what is
 // missing. It does not change the state, so a new master can safely repeat it.
@@ -44,7 +44,7 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	}
 
 	nodes := listAffectedNodes(nil, s)
-	g := newServicesWait(r, true, NewCertificatesLimit)
+	g := newServicesWait(r, true, newCertificatesLimit)
 	if s.Grants == nil {
 		return result, nil
 	}

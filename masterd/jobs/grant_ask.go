@@ -22,7 +22,7 @@ import (
 
 // Timeouts for waiting until a node's services have applied a change. The default is servicesTimeout.
 //
-// ServicesFailed applies if the node has tried to apply the change and failed. It also limits the wait
+// servicesFailed applies if the node has tried to apply the change and failed. It also limits the wait
 // for new certificates while another job is queued, because the queued job may revoke the slow node's
 // role.
 //
@@ -30,7 +30,7 @@ import (
 // has already given up waiting for the node once.
 const (
 	servicesTimeout = 10 * time.Second
-	ServicesFailed  = 2 * time.Second
+	servicesFailed  = 2 * time.Second
 	servicesOffline = time.Second
 	servicesRound   = 2 * time.Second // how long the node may wait for its services in one call
 	servicesAnswer  = 3 * time.Second // extra time after servicesRound for the reply to arrive
@@ -109,7 +109,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 	began := time.Now()
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		s := g.State() // reread the state, because the node also applies newer changes
-		want := MakeSettleRequest(s, n.UUID)
+		want := makeSettleRequest(s, n.UUID)
 		want.Full = g.full
 		// Let the node wait for at most half of the remaining time, so that its reply arrives before
 		// the timeout.
@@ -141,7 +141,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 			}
 		}
 
-		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || task.Pause(ctx, pause, nil) != nil {
+		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= servicesFailed) || task.Pause(ctx, pause, nil) != nil {
 			return report, why, false
 		}
 	}
@@ -155,9 +155,9 @@ func listWithheld(s *state.State, id cluster.NodeID) []string {
 	return nil
 }
 
-// MakeSettleRequest returns the request that asks node id whether its services are up to date. It holds
+// makeSettleRequest returns the request that asks node id whether its services are up to date. It holds
 // the digests of the trust data and of the node's grant list, as published in the roster.
-func MakeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettleRequest) {
+func makeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettleRequest) {
 	roster := s.Roster()
 	if set := roster.Settings(); set != nil {
 		want.Trust = set.Grants

@@ -23,9 +23,9 @@ import (
 // because the answers only add detail to the job's messages.
 const rotationQueryTimeout = 100 * time.Millisecond
 
-// ReportExposed warns about the service CA keys and secrets that are known to a candidate whose role
+// reportExposed warns about the service CA keys and secrets that are known to a candidate whose role
 // the job has revoked. It returns the entries of remaining access for those CA keys.
-func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
+func reportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	s := r.State()
 	if r.DryRun || s.Grants == nil || !exposesRoots(r, s) {
 		return nil
@@ -36,9 +36,9 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "")
 }
 
-// DryRunExposed is the counterpart of ReportExposed for a dry run. It simulates the command that would
+// dryRunExposed is the counterpart of reportExposed for a dry run. It simulates the command that would
 // revoke a candidate's role, and adds the resulting remaining access to r.Preview.
-func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
+func dryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 	if r.State().Grants == nil {
 		return
 	}

@@ -10,11 +10,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfLostFiles warns about the effect of the given command on unknown grant files. After a cluster
+// warnOfLostFiles warns about the effect of the given command on unknown grant files. After a cluster
 // recovery, nodes may have grant files that the state does not record. There is a warning if the
 // command deletes or overwrites such files. There is also a warning if the command revokes a grant but
 // the node keeps the files. No node is queried, so the check cannot delay a revocation.
-func WarnOfLostFiles(r *engine.Run, command func() (kind string, body any)) {
+func warnOfLostFiles(r *engine.Run, command func() (kind string, body any)) {
 	s := r.State()
 	if s.Head().Version.Epoch == 1 || !slices.ContainsFunc(s.SortedNodes(), s.HasUnknownFiles) {
 		return

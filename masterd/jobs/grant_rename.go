@@ -11,10 +11,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfGrantsByName warns about the grants that node n loses or gains by getting the given new name. A
+// warnOfGrantsByName warns about the grants that node n loses or gains by getting the given new name. A
 // rename does not update node:NAME selectors, because administrators maintain their own copy of the
 // grants file.
-func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
+func warnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	s := r.State()
 	if s.Grants == nil {
 		return
@@ -49,9 +49,9 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 	}
 }
 
-// DryRunNarrowed says in a dry run which certificates lose a node's name or address if the state
+// dryRunNarrowed says in a dry run which certificates lose a node's name or address if the state
 // becomes next.
-func DryRunNarrowed(r *engine.Run, next *state.State) {
+func dryRunNarrowed(r *engine.Run, next *state.State) {
 	if next.FeatureLevel < state.LevelNarrowed {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The engine calls SettleGrants at the end of each job, to wait until the services on the nodes have
+// The engine calls settleGrants at the end of each job, to wait until the services on the nodes have
 // applied the job's changes. This ensures that a node that loses a role also loses its certificates
 // before the job succeeds, without each operation having to take care of it.
 
@@ -36,7 +36,7 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 			continue
 		}
 
-		was, is := MakeSettleRequest(before, n.UUID), MakeSettleRequest(after, n.UUID)
+		was, is := makeSettleRequest(before, n.UUID), makeSettleRequest(after, n.UUID)
 		if was.List != is.List || (was.Trust != is.Trust && !is.List.IsZero()) {
 			nodes = append(nodes, n)
 		}
@@ -44,11 +44,11 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 	return nodes
 }
 
-// SettleGrants waits until the nodes have removed the files of revoked grants and have the newest
+// settleGrants waits until the nodes have removed the files of revoked grants and have the newest
 // certificate revocation lists. It reports the nodes that are still out of date. The parameter
-// failed is the job's error, or nil. SettleGrants waits even if the job has failed, because the job
+// failed is the job's error, or nil. settleGrants waits even if the job has failed, because the job
 // may have committed changes.
-func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
+func settleGrants(ctx context.Context, r *engine.Run, failed error) {
 	before := r.Began
 	s := r.State()
 	changed := true
@@ -76,7 +76,7 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 		g.reportMissed(nodes)
 		g.warnOfAccepting(before)
 		if changed {
-			revoked := FindRevokedExpiry(before, g.State()).After(g.Now())
+			revoked := findRevokedExpiry(before, g.State()).After(g.Now())
 			g.reportManual(revoked)
 			g.reportUnits(revoked)
 		}
@@ -87,7 +87,7 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 // cluster recovery, the recovered state may be older than the CA data on the nodes. The master then
 // publishes no revocation lists, so the nodes do not learn of the revocation.
 func warnOfUnpublished(r *engine.Run, before, s *state.State) {
-	until := FindRevokedExpiry(before, s)
+	until := findRevokedExpiry(before, s)
 	now := r.Now()
 	if s.Grants == nil || s.Grants.Held.IsZero() || !mustServicesFollow(r) || !until.After(now) {
 		return
@@ -140,7 +140,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 	asked := 0
 	for _, n := range nodes {
 		why, open := g.missed[n.UUID]
-		until := FindLastExpiry(n, g.Now())
+		until := findLastExpiry(n, g.Now())
 		if n.Flags.Offline {
 			if open && until != nil {
 				g.Report(finding.Finding{
@@ -189,9 +189,9 @@ func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why 
 	return list
 }
 
-// FindLastExpiry returns the latest expiry time of the service certificates issued to n, or nil if none
+// findLastExpiry returns the latest expiry time of the service certificates issued to n, or nil if none
 // of them is still valid.
-func FindLastExpiry(n *state.Node, now time.Time) *time.Time {
+func findLastExpiry(n *state.Node, now time.Time) *time.Time {
 	if n.Issued == nil {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 		return
 	}
 
-	until := FindRevokedExpiry(before, g.State())
+	until := findRevokedExpiry(before, g.State())
 	if !until.After(g.Now()) {
 		return
 	}
@@ -236,10 +236,10 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 	})
 }
 
-// FindRevokedExpiry returns the latest expiry time of the certificates that were revoked between the
+// findRevokedExpiry returns the latest expiry time of the certificates that were revoked between the
 // two states, or the zero time if there are none. If the first state is nil, it considers all revoked
 // certificates. Otherwise it ignores a CA whose revocations only follow from new names or addresses.
-func FindRevokedExpiry(before, after *state.State) (last time.Time) {
+func findRevokedExpiry(before, after *state.State) (last time.Time) {
 	if after.Grants == nil {
 		return last
 	}

@@ -174,7 +174,7 @@ func TestServicesWithoutSystemd(t *testing.T) {
 		} {
 			began := time.Now()
 			j := w.finish(w.submit(op))
-			if j.Status != state.JobSuccess || len(j.Unreachable) > 0 || time.Since(began) >= ServicesFailed || !strings.Contains(logOf(j), told) || told == "" && strings.Contains(logOf(j), why) {
+			if j.Status != state.JobSuccess || len(j.Unreachable) > 0 || time.Since(began) >= servicesFailed || !strings.Contains(logOf(j), told) || told == "" && strings.Contains(logOf(j), why) {
 				t.Errorf("%s: job is %s after %s, unreachable %v, log %q", op, j.Status, time.Since(began), j.Unreachable, logOf(j))
 			}
 		}
@@ -198,7 +198,7 @@ func TestLongListsDelayNoJob(t *testing.T) {
 		before, after := list(n, ends), list(n+1, ends)
 		after.Grants.Authorities[0].Revoked[n].Until = statetest.Epoch
 		began := readThreadTime(t)
-		if got := FindRevokedExpiry(before, after); !got.Equal(statetest.Epoch) {
+		if got := findRevokedExpiry(before, after); !got.Equal(statetest.Epoch) {
 			t.Errorf("until %s, want %s", got, statetest.Epoch)
 		}
 		return readThreadTime(t) - began

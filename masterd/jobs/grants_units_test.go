@@ -48,12 +48,12 @@ func TestJobsJudgeUnits(t *testing.T) {
 		limit       time.Duration
 	}{
 		"slow reload":         {bringRevocation, listFor(8*time.Second, rpc.UnitReport{Unit: "web.service", Pending: true, Problem: "it runs"}), "", "", 10 * time.Second},
-		"endless reload":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "web.service", Pending: true}), "the reload of unit web.service has not finished yet", "", NewCertificatesLimit},
+		"endless reload":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "web.service", Pending: true}), "the reload of unit web.service has not finished yet", "", newCertificatesLimit},
 		"waiting restart":     {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true}), "", "etcd.service on node4.lab.test: will restart in turn", 0},
 		"blocked restart":     {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true, Blocked: true}), "", "allow-restart etcd.service", 0},
-		"failed restart":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Restart: true, Problem: "masked"}), "former files: masked", "", 2 * ServicesFailed},
-		"dead":                {bringRevocation, dieAfter(0), "unit web.service ended at its last reload", dead, 2 * ServicesFailed},
-		"dies a moment later": {bringGrants, dieAfter(100 * time.Millisecond), "unit web.service ended at its last reload", dead, 2 * ServicesFailed},
+		"failed restart":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Restart: true, Problem: "masked"}), "former files: masked", "", 2 * servicesFailed},
+		"dead":                {bringRevocation, dieAfter(0), "unit web.service ended at its last reload", dead, 2 * servicesFailed},
+		"dies a moment later": {bringGrants, dieAfter(100 * time.Millisecond), "unit web.service ended at its last reload", dead, 2 * servicesFailed},
 		"stale list":          {bringRevocation, stale, "", "service etcd.service on node4.lab.test: a revocation restarts nothing", 0},
 	} {
 		t.Run(name, func(t *testing.T) {

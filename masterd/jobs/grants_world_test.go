@@ -51,7 +51,7 @@ func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 }
 
 func (s *serviceSide) follow(now *state.State, node cluster.NodeID, full bool) {
-	want := MakeSettleRequest(now, node)
+	want := makeSettleRequest(now, node)
 	s.trust, s.list, s.roots = want.Trust, want.List, nil
 	for _, a := range now.Grants.Trust().Authorities {
 		for _, der := range a.Roots {

@@ -82,21 +82,21 @@ func TestOldKeysGoWhenNobodyNeedsThem(t *testing.T) {
 		spoil    func(w *world)
 		min, max time.Duration
 	}{
-		"nobody logs in":        {func(*world) {}, OverlapFloor, OverlapFloor},
-		"to the master":         {func(w *world) { w.at(1).ssh.logins = second }, OverlapFloor + second, OverlapFloor + second},
-		"to a normal node":      {func(w *world) { w.at(5).ssh.logins = second }, OverlapFloor + second, OverlapFloor + second},
-		"to several":            {func(w *world) { w.at(1).ssh.logins, w.at(4).ssh.logins = second, 2*second }, OverlapFloor + 2*second, OverlapFloor + 2*second},
-		"to an offline node":    {func(w *world) { w.at(5).ssh.logins = second; w.offline(5) }, OverlapFloor, OverlapFloor},
+		"nobody logs in":        {func(*world) {}, overlapFloor, overlapFloor},
+		"to the master":         {func(w *world) { w.at(1).ssh.logins = second }, overlapFloor + second, overlapFloor + second},
+		"to a normal node":      {func(w *world) { w.at(5).ssh.logins = second }, overlapFloor + second, overlapFloor + second},
+		"to several":            {func(w *world) { w.at(1).ssh.logins, w.at(4).ssh.logins = second, 2*second }, overlapFloor + 2*second, overlapFloor + 2*second},
+		"to an offline node":    {func(w *world) { w.at(5).ssh.logins = second; w.offline(5) }, overlapFloor, overlapFloor},
 		"an ssh that connects":  {func(w *world) { w.at(3).ssh.clients = second }, second, second},
-		"a short one":           {func(w *world) { w.at(3).ssh.clients = OverlapFloor / 2 }, OverlapFloor, OverlapFloor},
+		"a short one":           {func(w *world) { w.at(3).ssh.clients = overlapFloor / 2 }, overlapFloor, overlapFloor},
 		"both":                  {func(w *world) { w.at(2).ssh.clients, w.at(5).ssh.logins = second, second }, 2 * second, 2 * second},
-		"a normal node's ssh":   {func(w *world) { w.at(5).ssh.clients = second }, OverlapFloor, OverlapFloor},
-		"a login without end":   {func(w *world) { w.at(5).ssh.logins = time.Hour }, OverlapHold, OverlapHold},
-		"an ssh without end":    {func(w *world) { w.at(2).ssh.clients = time.Hour }, OverlapHold, OverlapHold},
-		"a node cannot tell":    {func(w *world) { w.at(5).ssh.logins = -1 }, OverlapHold, OverlapHold},
-		"one cannot tell of it": {func(w *world) { w.at(2).ssh.clients = -1 }, OverlapHold, OverlapHold},
-		"a node is away":        {func(w *world) { w.at(5).up = false }, OverlapHold, OverlapHold},
-		"a candidate is away":   {func(w *world) { w.at(2).up = false }, OverlapHold, OverlapHold},
+		"a normal node's ssh":   {func(w *world) { w.at(5).ssh.clients = second }, overlapFloor, overlapFloor},
+		"a login without end":   {func(w *world) { w.at(5).ssh.logins = time.Hour }, overlapHold, overlapHold},
+		"an ssh without end":    {func(w *world) { w.at(2).ssh.clients = time.Hour }, overlapHold, overlapHold},
+		"a node cannot tell":    {func(w *world) { w.at(5).ssh.logins = -1 }, overlapHold, overlapHold},
+		"one cannot tell of it": {func(w *world) { w.at(2).ssh.clients = -1 }, overlapHold, overlapHold},
+		"a node is away":        {func(w *world) { w.at(5).up = false }, overlapHold, overlapHold},
+		"a candidate is away":   {func(w *world) { w.at(2).up = false }, overlapHold, overlapHold},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			for _, op := range []string{renew(`"new_ssh_keys":true`), setCluster(`"ssh_key_type":"ecdsa"`), setCluster(`"ssh_key_storage":"agent"`)} {
@@ -131,7 +131,7 @@ func (h *held) inOrder(t *testing.T, name string) {
 		switch {
 		case strings.HasPrefix(what, "settle ssh"):
 			asked++
-		case strings.HasPrefix(what, "settle logins") && (asked < 3 || h.at[i] < OverlapFloor):
+		case strings.HasPrefix(what, "settle logins") && (asked < 3 || h.at[i] < overlapFloor):
 			t.Errorf("%s: %s after %s: %q", name, what, h.at[i], h.calls)
 		}
 	}
@@ -165,7 +165,7 @@ func holdSeesWhatComesBack(t *testing.T) {
 		if j := w.finish(w.submit(renew(`"new_ssh_keys":true`))); j.Status != state.JobSuccess {
 			t.Fatalf("%s: %s", name, j.Error)
 		}
-		if h.took < 2*time.Second || h.took > 2*time.Second+OverlapPause+2*OverlapFloor {
+		if h.took < 2*time.Second || h.took > 2*time.Second+overlapPause+2*overlapFloor {
 			t.Errorf("%s: the old keys are good for %s", name, h.took)
 		}
 	}
@@ -190,7 +190,7 @@ func holdIsGivenUp(t *testing.T) {
 	if j := w.finish(id); j.Status != state.JobCanceled || len(w.oldKeys()) != len(old) || w.gone(old) == nil {
 		t.Errorf("job is %s: %s", j.Status, j.Error)
 	}
-	if want := OverlapFloor + time.Second; h.took != want {
+	if want := overlapFloor + time.Second; h.took != want {
 		t.Errorf("it went back after %s, want %s", h.took, want)
 	}
 	w = newWorld(t, 5, 3)

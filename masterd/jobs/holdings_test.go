@@ -116,7 +116,7 @@ func TestHoldingsEndIfTheMasterDies(t *testing.T) {
 func TestKnownPasswordIsAwaitedOnlyByItsRevocation(t *testing.T) {
 	w := newHoldingWorld(t, state.LevelHoldings)
 	w.remaining = remaining.List{{
-		ID: "1", Holder: MakePersonHolder("bob"), Credential: remaining.Password, Reason: remaining.KnownPassword, Severity: remaining.Waiting,
+		ID: "1", Holder: makePersonHolder("bob"), Credential: remaining.Password, Reason: remaining.KnownPassword, Severity: remaining.Waiting,
 	}}
 
 	removal := w.finish(w.submit(w.planTeam(listPerson("alice", 1))))

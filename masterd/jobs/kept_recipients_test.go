@@ -153,7 +153,7 @@ func TestLastRecipientStaysForUnlocking(t *testing.T) {
 			}
 
 			s := w.State()
-			list := access.ListRemaining(access.Input{State: s, Revocations: s.ListRevocations(), Now: w.Now()}).SelectHolder(MakePersonHolder("alice"))
+			list := access.ListRemaining(access.Input{State: s, Revocations: s.ListRevocations(), Now: w.Now()}).SelectHolder(makePersonHolder("alice"))
 			isListed := slices.ContainsFunc(list, func(e remaining.Entry) bool { return e.Reason == remaining.StillRecipient })
 			if got := listRecipientNames(s.Recipients(), old); got != "alice" || !isListed {
 				t.Errorf("the key unlocks for %q, want alice; the remaining access is %v", got, list)

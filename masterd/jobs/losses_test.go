@@ -82,7 +82,7 @@ func TestBastionLossIsRevocation(t *testing.T) {
 		modify(2, `"force":true,"addresses":["10.77.9.9"]`):             false,
 	} {
 		w := newBastionWorld(t, 4)
-		w.remaining = remaining.List{makeEntry(MakePersonHolder("alice"), 3, remaining.Offline, remaining.Waiting)}
+		w.remaining = remaining.List{makeEntry(makePersonHolder("alice"), 3, remaining.Offline, remaining.Waiting)}
 		for i := range 2 {
 			j := w.finish(w.submit(op))
 			if j.Status != state.JobSuccess || len(selectResults(t, j, opcode.ResultIncomplete)) > 0 != isLoss || i == 0 && strings.Contains(logOf(j), "alice") != isLoss {
@@ -156,7 +156,7 @@ func TestRepeatedAddKeepsItsResult(t *testing.T) {
 	add := `"new":true,"ssh":` + keyJSON(t, personalKey(t))
 	w.runAdmin(t, "bob", add)
 	w.finish(w.submit(modify(3, `"offline":true`)))
-	open := remaining.List{makeEntry(MakePersonHolder("bob"), 3, remaining.Offline, remaining.Waiting)}
+	open := remaining.List{makeEntry(makePersonHolder("bob"), 3, remaining.Offline, remaining.Waiting)}
 	for _, w.remaining = range []remaining.List{open, open, nil} {
 		j := w.finish(w.submit(admin("bob", add+`,"from":["192.0.2.0/24"]`)))
 		if len(j.ListRemaining()) != len(w.remaining) || len(selectResults(t, j, opcode.ResultIncomplete)) != len(w.remaining) {

@@ -22,8 +22,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// NodeOperations binds each node operation that package ops declares to the function that implements it.
-var NodeOperations = []engine.Operation{
+// nodeOperations binds each node operation that package ops declares to the function that implements it.
+var nodeOperations = []engine.Operation{
 	engine.Bind(ops.NodeSetParams, modifyNode),
 	engine.Bind(ops.NodeRename, renameNode),
 	engine.Bind(ops.NodeAdd, addNode),
@@ -35,8 +35,8 @@ var NodeOperations = []engine.Operation{
 	engine.Bind(ops.TagsDel, deleteTags),
 }
 
-// NodeSteps lists the job steps that can run after a role change has been committed.
-var NodeSteps = []engine.Step{
+// nodeSteps lists the job steps that can run after a role change has been committed.
+var nodeSteps = []engine.Step{
 	{Kind: roles.StepKeysInstall, Run: runInstallStep},
 	{Kind: roles.StepKeysDestroy, Run: runDestroyStep},
 	{Kind: roles.StepLeave, Run: runLeaveStep},
@@ -129,16 +129,16 @@ func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMe
 }
 
 func removeNode(ctx context.Context, r *engine.Run, op ops.NodeRemoveRequest) (json.RawMessage, error) {
-	if t, ok := FindRemoved(r.State(), op.Node); ok {
+	if t, ok := findRemoved(r.State(), op.Node); ok {
 		r.Log(fmt.Sprintf(" - INFO: Node %s was removed from the cluster at %s", t.Name, t.Removed.Format(time.RFC3339)))
 		return endUnchanged(ctx, r, t.UUID, [][2]string{})
 	}
 	return changeRole(ctx, r, func(s *state.State) (roles.Plan, error) { return planRemoval(s, op, r.Now()) })
 }
 
-// FindRemoved looks up a removed node by name or UUID. If several match, it returns the most recently
+// findRemoved looks up a removed node by name or UUID. If several match, it returns the most recently
 // removed one. ok is false if none matches, or if ref refers to a node that is still in the cluster.
-func FindRemoved(s *state.State, ref string) (found state.Tombstone, ok bool) {
+func findRemoved(s *state.State, ref string) (found state.Tombstone, ok bool) {
 	if _, err := roles.Find(s, ref); err == nil {
 		return found, false
 	}

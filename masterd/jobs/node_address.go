@@ -49,7 +49,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 		}
 	}
 
-	WarnOfGrantsByName(r, n, name)
+	warnOfGrantsByName(r, n, name)
 	return commitAddress(ctx, r, n, state.NodeAddress{Node: n.UUID, Name: &name}, [][2]string{{"name", string(name)}})
 }
 
@@ -176,7 +176,7 @@ func commitAddress(ctx context.Context, r *engine.Run, n *state.Node, change sta
 		}
 
 		next := r.SimulateCommand(state.KindNodeAddress, change)
-		DryRunNarrowed(r, next)
+		dryRunNarrowed(r, next)
 		if change.Name != nil { // a grant may select the node by its name
 			previewKnownKeys(r, next, n)
 		}

@@ -62,13 +62,13 @@ func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	}
 }
 
-// ListBastionUsers returns the people whose allowed login origins (--from) include a given node. ref is
+// listBastionUsers returns the people whose allowed login origins (--from) include a given node. ref is
 // the name or UUID of a current or removed node.
-func ListBastionUsers(s *state.State, ref string) (people []*state.Admin) {
+func listBastionUsers(s *state.State, ref string) (people []*state.Admin) {
 	var id cluster.NodeID
 	if n := s.Find(ref); n != nil {
 		id = n.UUID
-	} else if removed, ok := FindRemoved(s, ref); ok {
+	} else if removed, ok := findRemoved(s, ref); ok {
 		id = removed.UUID
 	}
 	for i := range s.Admins {

@@ -32,7 +32,7 @@ func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint)
 // runLeaveStep runs after the removal of a node has been committed. It starts the replacement of the
 // gossip key, notifies the node of its removal, and waits until raft no longer counts its vote.
 func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	warning := errors.Join(RotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
+	warning := errors.Join(rotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
 	r.ReportError(ctx, "cleanup-failed", warning)
 	return err
@@ -55,7 +55,7 @@ func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 // its certificates for services expire.
 func dismissNode(ctx context.Context, r *engine.Run, gone *state.Node) error {
 	err := r.Master.Dismiss(ctx, gone)
-	until := FindLastExpiry(gone, r.Now())
+	until := findLastExpiry(gone, r.Now())
 	if err != nil && until != nil {
 		return cluster.Errorf(cluster.CodeOf(err),
 			"%v; its certificates for services are revoked, and expire at %s", err, engine.FormatExpiry(until))

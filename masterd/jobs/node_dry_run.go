@@ -24,7 +24,7 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 	result, err := dryRunPlan(ctx, r, p, results)
 	if err == nil && p.Demotes() {
 		kind, body := change.makeCommand(nil)
-		DryRunExposed(ctx, r, kind, body)
+		dryRunExposed(ctx, r, kind, body)
 	}
 	if err == nil && p.Remove {
 		warnOfHeldSecrets(r, p.Node)
@@ -60,7 +60,7 @@ func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]s
 		case roles.StepLeave:
 			r.LogDryRun(fmt.Sprintf("tell node %s that it is removed, and change the gossip key", p.Name))
 		case roles.StepPool:
-			PreviewPool(ctx, r, r.State(), p.Node)
+			previewPool(ctx, r, r.State(), p.Node)
 		}
 	}
 	return json.Marshal(results)

@@ -127,7 +127,7 @@ func confirmIsolation(ctx context.Context, r *engine.Run, n *state.Node, ask fun
 }
 
 func destroyState(ctx context.Context, r *engine.Run, n *state.Node) error {
-	return RetryWhileBehind(ctx, func() error {
+	return retryWhileBehind(ctx, func() error {
 		reply, err := r.Master.KeyDestroy(ctx, n.UUID)
 		return KeyRemains(n.Name, reply, err)
 	})

@@ -30,7 +30,7 @@ func ProvedKeys(ctx context.Context, c KeyProver, s *state.State, n *state.Node)
 // awaitProof retries Proved for a short time, because the candidate's masterd may have only just
 // received its certificate.
 func awaitProof(ctx context.Context, c KeyProver, s *state.State, n *state.Node) error {
-	return RetryWhileBehind(ctx, func() error {
+	return retryWhileBehind(ctx, func() error {
 		if err := ProvedKeys(ctx, c, s, n); err != nil {
 			return cluster.Errorf(cluster.CodeBusy, "%v", err)
 		}

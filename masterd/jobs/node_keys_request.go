@@ -21,7 +21,7 @@ func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest
 		if listed := roles.ListedSharedKeys(s); len(listed) > 0 {
 			shared = &listed[len(listed)-1]
 		}
-		r.SSHKey = MakeSSHOrder(s, shared, nil)
+		r.SSHKey = makeSSHOrder(s, shared, nil)
 	}
 
 	if n.Keys != nil {

@@ -10,10 +10,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// MakeSSHOrder returns the specification of the SSH key that a node must have. If a shared key is
+// makeSSHOrder returns the specification of the SSH key that a node must have. If a shared key is
 // given, the node must use that key. Otherwise the node must have a key of its own. The parameter
 // avoid lists the keys that are being replaced.
-func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey) *rpc.SSHKeyOrder {
+func makeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey) *rpc.SSHKeyOrder {
 	set := s.Params.SSH()
 	o := &rpc.SSHKeyOrder{SSHKeySpec: set.KeySpec(), Storage: set.Storage, Avoid: avoid, Shared: shared}
 	if shared == nil {
@@ -26,9 +26,9 @@ func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey
 	return o
 }
 
-// CheckSSH returns an error if the SSH keys that node n returned are malformed or do not match the
+// checkSSH returns an error if the SSH keys that node n returned are malformed or do not match the
 // specification o. o is nil if no particular key was requested.
-func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
+func checkSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 	for _, k := range keys {
 		if _, err := sshkeys.ParseKey(k); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
@@ -50,10 +50,10 @@ func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 	return nil
 }
 
-// ListEntryKeys returns the SSH keys to list in the map for a new candidate. If the candidates share
+// listEntryKeys returns the SSH keys to list in the map for a new candidate. If the candidates share
 // keys, it returns the shared keys. Otherwise it returns the parameter answered, which holds the
 // keys that the node has reported. The result is nil if Rolekey does not manage SSH.
-func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
+func listEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	switch listed := roles.ListedSharedKeys(s); {
 	case !s.Params.SSHSetup:
 		return nil

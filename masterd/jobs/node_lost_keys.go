@@ -9,10 +9,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// MatchLostKeys returns a filter for the list of remaining access. When node n drops out of the set of
+// matchLostKeys returns a filter for the list of remaining access. When node n drops out of the set of
 // nodes that a person may access, that person's keys are revoked on n. The filter selects the entries
 // about such keys. It is nil if n is nil or there are no such keys.
-func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
+func matchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 	if n == nil {
 		return nil
 	}
@@ -35,7 +35,7 @@ func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 // that person's keys are revoked on n. previewLostKeys adds the ways in which those keys might still
 // work. The argument next is the state that the change would produce.
 func previewLostKeys(ctx context.Context, r *engine.Run, next *state.State, n *state.Node) {
-	matches := MatchLostKeys(next, n)
+	matches := matchLostKeys(next, n)
 	if matches == nil {
 		return
 	}

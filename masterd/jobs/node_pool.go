@@ -14,14 +14,14 @@ import (
 )
 
 func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	r.ReportError(ctx, codeNotPromoted, FillPool(ctx, r, left.Node.UUID))
+	r.ReportError(ctx, codeNotPromoted, fillPool(ctx, r, left.Node.UUID))
 	return nil
 }
 
-// FillPool promotes nodes until the pool of master candidates has its configured size, as far as
+// fillPool promotes nodes until the pool of master candidates has its configured size, as far as
 // possible. If a node has just left the pool, the caller passes its ID to keep it from being promoted
 // again. Otherwise the caller passes the zero ID.
-func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
+func fillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	promote := func(id cluster.NodeID) error { return promoteNode(ctx, r, id) }
 	if promoted := chooseForPool(r, r.State(), promote, left); len(promoted) > 0 {
 		r.ReportMessages(roles.PromotedNotice(promoted))
@@ -35,10 +35,10 @@ func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	return nil
 }
 
-// PreviewPool reports, for a dry run, the nodes that FillPool would promote in state s. One command may
-// demote several nodes, but a dry run does not record those demotions in the state. PreviewPool
+// previewPool reports, for a dry run, the nodes that fillPool would promote in state s. One command may
+// demote several nodes, but a dry run does not record those demotions in the state. previewPool
 // therefore treats all of those nodes as having left the pool.
-func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluster.NodeID) {
+func previewPool(ctx context.Context, r *engine.Run, s *state.State, left cluster.NodeID) {
 	check := func(id cluster.NodeID) error {
 		if err := r.Master.Answers(ctx, id); err != nil {
 			return err

@@ -113,7 +113,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	req := KeyRequest(s, n, nil)
 	// If the candidates share an SSH key, it is not sent here. installKeys sends it after the promotion
 	// has been committed.
-	keys, err := WithRetry(r.Master, engine.IsTransient).KeyCreate(ctx, id, req)
+	keys, err := withRetry(r.Master, engine.IsTransient).KeyCreate(ctx, id, req)
 	if err != nil {
 		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
 	}
@@ -129,7 +129,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err := pki.CheckPossession(keys.Signing.Public(), s.Cluster.UUID, id, n.Incarnation, keys.Possession); err != nil {
 		return nil, nil, fmt.Errorf("node %s: %w", n.Name, err)
 	}
-	if err := CheckSSH(n, req.SSHKey, keys.SSH); err != nil {
+	if err := checkSSH(n, req.SSHKey, keys.SSH); err != nil {
 		return nil, nil, err
 	}
 
@@ -154,7 +154,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 		return nil, nil, err
 	}
 
-	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: ListEntryKeys(s, keys.SSH)}, der, nil
+	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: listEntryKeys(s, keys.SSH)}, der, nil
 }
 
 // installKeys tells a promoted node to use its candidate certificate. If the candidates share an SSH

@@ -40,7 +40,7 @@ func changeRole(
 
 	result, err := runPlan(ctx, r, appendPostStep(p))
 	if err == nil && willCommit && p.Has(roles.StepProbe) && !revokesRole(p) {
-		WarnOfKeyType(ctx, r, p.Node)
+		warnOfKeyType(ctx, r, p.Node)
 	}
 	return result, err
 }
@@ -71,9 +71,9 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 			destroyLeftoverKeys(ctx, r, p.Node)
 		}
 		if r.DryRun && p.Has(roles.StepPool) {
-			PreviewPool(ctx, r, r.State(), p.Node)
+			previewPool(ctx, r, r.State(), p.Node)
 		} else if p.Has(roles.StepPool) {
-			if err := FillPool(ctx, r, p.Node); err != nil {
+			if err := fillPool(ctx, r, p.Node); err != nil {
 				return nil, err
 			}
 		}
@@ -99,7 +99,7 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 			left.Steps = p.Steps[i+1:]
 			left.AddNote(promotionNote{Cert: change.cert})
 			if p.Demotes() {
-				AddSharedKeyStep(r, &left)
+				addSharedKeyStep(r, &left)
 			}
 			if p.Promotes() {
 				defer announcePromotion(r, p)()
@@ -197,7 +197,7 @@ func endUnchanged(ctx context.Context, r *engine.Run, id cluster.NodeID, results
 	// The node lost its role earlier, but still knows a shared SSH key of the candidates. Replace that
 	// key, because the other nodes still accept it.
 	left := &engine.Checkpoint{Op: r.Index, Results: results}
-	RetireSharedKeys(left, known)
+	retireSharedKeys(left, known)
 	return r.Commit(ctx, left, engine.UpdateOnly)
 }
 

@@ -11,15 +11,15 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// PeopleOperations lists the operations that this package implements, each bound to its plan function.
-var PeopleOperations = []engine.Operation{
+// peopleOperations lists the operations that this package implements, each bound to its plan function.
+var peopleOperations = []engine.Operation{
 	engine.Bind(ops.ClusterAdmin, changeAdmin).OnResume(resumeAdmin),
 	engine.Bind(ops.ClusterAdminApply, applyTeam).OnResume(resumeTeam),
 	engine.Bind(ops.ClusterLock, changeLock),
 }
 
-// PeopleSteps lists the steps that run after a change to people or to autolock has been committed.
-var PeopleSteps = []engine.Step{
+// peopleSteps lists the steps that run after a change to people or to autolock has been committed.
+var peopleSteps = []engine.Step{
 	makeAdminStep(stepClose, func(ctx context.Context, r *engine.Run, op *adminRequest, left *engine.Checkpoint) {
 		left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
 	}),

@@ -166,7 +166,7 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 	}
 
 	if makeSelection(next, r.Body()) != nil {
-		r.Preview = r.Master.PreviewRemaining(ctx, next).SelectHolder(MakePersonHolder(op.Name))
+		r.Preview = r.Master.PreviewRemaining(ctx, next).SelectHolder(makePersonHolder(op.Name))
 	}
 
 	left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)

@@ -24,9 +24,9 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	}
 }
 
-// WarnOfRecoveryKey reports a warning if the given command revokes a key that can decrypt the recovery
+// warnOfRecoveryKey reports a warning if the given command revokes a key that can decrypt the recovery
 // key.
-func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
+func warnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindAdmin || kind == state.KindAdmins {
 		for _, f := range health.WarnOfRecoveryKey(r.State(), r.SimulateCommand(kind, body), r.Now()) {
 			r.Report(f)

@@ -163,7 +163,7 @@ func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, nex
 // leftNodes reports whether person p has lost access to some of the nodes. This requires that p.Revokes
 // is set, and that s records one of p's keys as revoked on only some nodes.
 func leftNodes(s *state.State, p opcode.Subject) bool {
-	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(p.Name) })
+	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == makePersonHolder(p.Name) })
 }
 
 // makeSubjectRequest builds a single-person request for p from the team request req, so that the follow-up

@@ -11,9 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfHoldings reports the join tokens and the users of the remote API that the given command ends, or
+// warnOfHoldings reports the join tokens and the users of the remote API that the given command ends, or
 // subjects to an expiry. The findings are committed together with the command.
-func WarnOfHoldings(r *engine.Run, command func() (kind string, body any)) {
+func warnOfHoldings(r *engine.Run, command func() (kind string, body any)) {
 	before := r.State()
 	kind, body := command()
 	changesPeople := kind == state.KindAdmin || kind == state.KindAdmins

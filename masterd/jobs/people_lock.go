@@ -39,11 +39,11 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 	}
 
 	if op.On != nil && *op.On {
-		NoteExposedKeys(r, left)
+		noteExposedKeys(r, left)
 		if s.Lock.On && s.Params.SSHSetup && s.Params.SSH().Storage != cluster.StorageAgent {
 			// The disks are locked already, so stepLock may renew nothing. But the SSH keys are in
 			// files, and must be replaced once stepLock has changed their storage.
-			AddExposedSSHStep(left)
+			addExposedSSHStep(left)
 		}
 		if n := len(s.Candidates()); n < fewCandidates {
 			r.ReportWarning("few-candidates", nil,
@@ -151,7 +151,7 @@ func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, m
 		return nil
 	}
 
-	failed := RenewExposedKeys(ctx, r, left)
+	failed := renewExposedKeys(ctx, r, left)
 	if failed != nil || ctx.Err() != nil {
 		return errors.Join(failed, context.Cause(ctx))
 	}

@@ -11,10 +11,10 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// SurveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what access the
+// surveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what access the
 // revoked nodes still have. The revoked nodes themselves are not queried: they may be down, and their
 // answers would prove nothing. The master keeps the collected answers for recordProof.
-func SurveyNodes(ctx context.Context, r *engine.Run) {
+func surveyNodes(ctx context.Context, r *engine.Run) {
 	var lost []cluster.NodeID
 	for i, raw := range r.Job.Ops {
 		request := opcode.ParseRequest(raw)
@@ -28,7 +28,7 @@ func SurveyNodes(ctx context.Context, r *engine.Run) {
 	}
 }
 
-// recordProof reports what SurveyNodes found out about the node whose role was revoked by the operation
+// recordProof reports what surveyNodes found out about the node whose role was revoked by the operation
 // with index op. It returns the entries of remaining access that concern that node or its credentials.
 func recordProof(r *engine.Run, op int) remaining.List {
 	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
@@ -42,11 +42,11 @@ func recordProof(r *engine.Run, op int) remaining.List {
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)
 
 	// The node may still know the SSH key that all candidates share. Omit those entries here, because
-	// WarnOfSharedKey reports that case below.
+	// warnOfSharedKey reports that case below.
 	r.RecordAccess(op, entries.OmitReason(remaining.KnownSharedKey), proof.OpensRoot)
 	isSharedKey := func(e remaining.Entry) bool { return e.Reason == remaining.KnownSharedKey }
 	if slices.ContainsFunc(entries, isSharedKey) {
-		WarnOfSharedKey(r, name)
+		warnOfSharedKey(r, name)
 	}
 	for _, f := range proof.Findings {
 		r.Report(f)

@@ -147,7 +147,7 @@ func warnOfBrokenTPMs(r *engine.Run, nodes []*state.Node, credentials []rpc.TPMS
 // awaitLock polls candidate n until its keyring has the lock mode and key generation in req and, with
 // autolock on, can be unlocked by all usable recipient keys.
 func awaitLock(ctx context.Context, r *engine.Run, n *state.Node, req rpc.LockRequest) (reply rpc.LockReply, err error) {
-	err = engine.RetryWhile(ctx, RetryLimit, RetryPause, engine.IsTransient, func() error {
+	err = engine.RetryWhile(ctx, retryLimit, retryPause, engine.IsTransient, func() error {
 		switch reply, err = r.Master.Lock(ctx, n.UUID, req); {
 		case err != nil:
 			return err

@@ -10,11 +10,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// RecordRemaining adds two things to the job's final update: the revoked access that may still work,
+// recordRemaining adds two things to the job's final update: the revoked access that may still work,
 // and the places where the job's operations are incomplete. It also runs for a failed job, because the
 // job may have committed changes before failing.
-func RecordRemaining(ctx context.Context, r *engine.Run) error {
-	list := slices.Concat(r.Preview, ReportExposed(ctx, r))
+func recordRemaining(ctx context.Context, r *engine.Run) error {
+	list := slices.Concat(r.Preview, reportExposed(ctx, r))
 	// Omit the entries about exposed CA keys, which package grantops has already reported.
 	r.RecordAccess(r.Index, r.Preview.OmitReason(remaining.KnownRoot), nil)
 
@@ -42,9 +42,9 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
 }
 
-// NeedsOnlyMap reports whether the job is complete on node n as soon as n applies the map, with no
+// needsOnlyMap reports whether the job is complete on node n as soon as n applies the map, with no
 // other work left there.
-func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
+func needsOnlyMap(r *engine.Run, n *state.Node) bool {
 	for _, raw := range r.Job.Ops {
 		if request := opcode.ParseRequest(raw); request.TakesRole() || opcode.ID(raw) == opcode.NodeSetParams {
 			if id, _ := resolveNode(r.State(), request.Node); id == n.UUID && !isRoleChangeDone(r, request) {
@@ -72,7 +72,7 @@ func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 //   - Any entries for n in the list are merely informational.
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity.IsPending() }
-	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list.OmitReason(remaining.UsedAfterRevocation), isOpen)
+	return needsOnlyMap(r, n) && !slices.ContainsFunc(list.OmitReason(remaining.UsedAfterRevocation), isOpen)
 }
 
 // isInEffect reports whether the operation with index op has taken effect: it is not a dry run, and it
@@ -95,7 +95,7 @@ func mergeEntries(list, further remaining.List) remaining.List {
 // recordSelection finds the entries of remaining access that concern the operation with index op,
 // records them as findings of the job, and returns them.
 func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remaining.List) {
-	part := addReplacedKeys(makeSelection(r.State(), r.Job.Ops[op]), ListReplacedSSHKeys(r, op))
+	part := addReplacedKeys(makeSelection(r.State(), r.Job.Ops[op]), listReplacedSSHKeys(r, op))
 	switch people := listRevokedPeople(r, opcode.ParseRequest(r.Job.Ops[op])); {
 	case part == nil:
 		return nil

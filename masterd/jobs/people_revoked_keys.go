@@ -23,7 +23,7 @@ type revokedKeys struct {
 func listRevokedKeys(s *state.State, name string, lost []string, now time.Time) revokedKeys {
 	r := s.ListRevocations()
 	keys := revokedKeys{removed: r.FindPersonKeys(name, now), places: r.Nodes.IndexPlaces()}
-	keys.partial = slices.DeleteFunc(slices.Clone(r.Partial), func(k state.RevokedKey) bool { return k.Holder != MakePersonHolder(name) })
+	keys.partial = slices.DeleteFunc(slices.Clone(r.Partial), func(k state.RevokedKey) bool { return k.Holder != makePersonHolder(name) })
 	for _, key := range lost {
 		if !slices.ContainsFunc(keys.removed, func(k state.RevokedKey) bool { return k.Fingerprint == key }) {
 			keys.removed = append(keys.removed, state.RevokedKey{Fingerprint: key})

@@ -119,7 +119,7 @@ func makeTeamSelection(request opcode.Request) *selection {
 // person's access has been restricted, or if no permitted source address is left.
 func makeBastionSelection(s *state.State, ref string) *selection {
 	var names []string
-	for _, a := range ListBastionUsers(s, ref) {
+	for _, a := range listBastionUsers(s, ref) {
 		if isNarrowed(s, a.Name) || !roles.HasPlace(s, a) {
 			names = append(names, a.Name)
 		}
@@ -136,7 +136,7 @@ func isNarrowed(s *state.State, name string) bool {
 // addsWithLess reports whether r adds a person with restrictions that the same person did not have in
 // earlier maps.
 func addsWithLess(s *state.State, r opcode.Request) bool {
-	hasLostNodes := func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(r.Name) }
+	hasLostNodes := func(k state.RevokedKey) bool { return k.Holder == makePersonHolder(r.Name) }
 	return r.New && (((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name)) || (r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes)))
 }
 
@@ -157,7 +157,7 @@ func repeatsOptions(s *state.State, raw json.RawMessage) bool {
 // may access). Their keys are then revoked on that node. The result selects the entries of remaining
 // access for those keys, and is nil if there are no such keys.
 func makeScopeSelection(s *state.State, ref string) *selection {
-	covers := MatchLostKeys(s, s.Find(ref))
+	covers := matchLostKeys(s, s.Find(ref))
 	if covers == nil {
 		return nil
 	}
@@ -170,8 +170,8 @@ func omitUses(filter func(remaining.Entry) bool) func(remaining.Entry) bool {
 	return func(e remaining.Entry) bool { return e.Reason != remaining.UsedAfterRevocation && filter(e) }
 }
 
-// MakePersonHolder returns the Holder that identifies the named person in the list of remaining access.
-func MakePersonHolder(name string) remaining.Holder {
+// makePersonHolder returns the Holder that identifies the named person in the list of remaining access.
+func makePersonHolder(name string) remaining.Holder {
 	return remaining.Holder{Kind: remaining.Person, Name: name}
 }
 
@@ -181,7 +181,7 @@ func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	if n := s.Find(ref); n != nil {
 		return n.UUID, n.Name
 	}
-	removed, _ := FindRemoved(s, ref)
+	removed, _ := findRemoved(s, ref)
 	return removed.UUID, removed.Name
 }
 

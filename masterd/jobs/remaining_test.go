@@ -121,12 +121,12 @@ func selectResults(t *testing.T, j *state.Job, kind string) (values []string) {
 // TestJobsRecordRemainingAccess: each job shows its own part of the list, and only a person's
 // pending entries and the disks that defeat a renewal make it incomplete.
 func TestJobsRecordRemainingAccess(t *testing.T) {
-	bob, node2 := MakePersonHolder("bob"), remaining.Holder{Kind: remaining.Node, Name: string(statetest.Name(2))}
+	bob, node2 := makePersonHolder("bob"), remaining.Holder{Kind: remaining.Node, Name: string(statetest.Name(2))}
 	list := remaining.List{
 		makeEntry(bob, 2, remaining.UnmanagedLine, remaining.Open),
 		makeEntry(bob, 3, remaining.Offline, remaining.Waiting),
 		makeEntry(bob, 4, remaining.RemovedMachine, remaining.Listed),
-		makeEntry(MakePersonHolder("eve"), 1, remaining.OldLock, remaining.Open),
+		makeEntry(makePersonHolder("eve"), 1, remaining.OldLock, remaining.Open),
 		makeEntry(node2, 3, remaining.Offline, remaining.Waiting),
 	}
 	for _, c := range []struct {

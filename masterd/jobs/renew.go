@@ -13,20 +13,20 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// RenewalOperations binds each renewal operation that package ops declares to the function that implements it.
-var RenewalOperations = []engine.Operation{
+// renewalOperations binds each renewal operation that package ops declares to the function that implements it.
+var renewalOperations = []engine.Operation{
 	engine.Bind(ops.ClusterRenewCrypto, renewCrypto).OnResume(warnOfKnownKeys),
 	engine.Bind(ops.ClusterRenewDue, planRenewDue),
 	engine.Bind(ops.ClusterSSHKeys, planSSHKeys),
 }
 
-// RenewalSteps lists the job steps that replace keys and certificates.
-var RenewalSteps = []engine.Step{
+// renewalSteps lists the job steps that replace keys and certificates.
+var renewalSteps = []engine.Step{
 	makePartStep(stepRenewCA),
 	makePartStep(stepRenewCerts),
 	makePartStep(stepRenewSigning),
 	makePartStep(stepRenewGossip),
-	makePartStep(StepRenewAuthorities),
+	makePartStep(stepRenewAuthorities),
 	makePartStep(stepRenewRAPI),
 	{Kind: stepSSHKeys, Run: runSSHStep, DryRun: "replace the SSH keys of the master candidates"},
 	{Kind: stepRenewDue, Run: func(ctx context.Context, r *engine.Run, _ *engine.Checkpoint) error { return renewDue(ctx, r) }},
@@ -39,7 +39,7 @@ type rotationNote struct {
 	Renew  *renewal         `json:"renew,omitempty"`
 
 	// Replaces holds the digests of the candidates' SSH keys before a change of the settings. A job
-	// that began below feature level 13 lacks them. See ListReplacedSSHKeys.
+	// that began below feature level 13 lacks them. See listReplacedSSHKeys.
 	Replaces []cluster.Digest `json:"replaces,omitempty"`
 }
 

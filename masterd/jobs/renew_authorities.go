@@ -25,11 +25,11 @@ import (
 // renewal job passes on the administrator's request and drives the rotations for as long as they make
 // progress. It then reports the rotations that are still unfinished.
 
-// StepRenewAuthorities is the job step that renews the service CAs.
-const StepRenewAuthorities roles.StepKind = "renew-authorities"
+// stepRenewAuthorities is the job step that renews the service CAs.
+const stepRenewAuthorities roles.StepKind = "renew-authorities"
 
 // phaseTimeout is how long a job waits for the next service to confirm the current phase of a CA
-// rotation. The job uses the timeout ServicesFailed instead if no service is making progress,
+// rotation. The job uses the timeout servicesFailed instead if no service is making progress,
 // or if another job is waiting.
 const phaseTimeout = 30 * time.Second
 
@@ -256,8 +256,8 @@ func driveRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order
 			fewest = n
 		}
 
-		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= ServicesFailed)
-		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseTimeout || (r.AreOthersWaiting() && time.Since(began) >= ServicesFailed) {
+		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= servicesFailed)
+		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseTimeout || (r.AreOthersWaiting() && time.Since(began) >= servicesFailed) {
 			return waiting, context.Cause(ctx)
 		}
 		if err := task.Pause(ctx, pause, nil); err != nil {

@@ -115,7 +115,7 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 		return nil
 	}
 
-	r.LogDryRun("replace " + findPart(StepRenewAuthorities).what)
+	r.LogDryRun("replace " + findPart(stepRenewAuthorities).what)
 	if names := n.listDormant(r.State()); len(names) > 0 {
 		r.LogDryRun(describeDormantRenewal(names))
 	}

@@ -122,7 +122,7 @@ func (g *certRotation) callNodes(ctx context.Context, nodes []*state.Node, do fu
 		if n.Flags.Offline {
 			return engine.ErrOffline
 		}
-		return RetryWhileBehind(ctx, func() error { return do(ctx, n) })
+		return retryWhileBehind(ctx, func() error { return do(ctx, n) })
 	})
 
 	for i, err := range errs {
@@ -308,7 +308,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 			if !bytes.Equal(c.Certificate, selectCert(n, c.Kind)) {
 				continue // the node has renewed this certificate by itself in the meantime
 			}
-			if pin, err := FindPin(n, c); err == nil {
+			if pin, err := findPin(n, c); err == nil {
 				body.Certs = append(body.Certs, state.NodeCerts{Node: n.UUID, Kind: c.Kind, Pins: []cluster.Digest{pin}, Was: n.Pins(c.Kind)})
 				retired++
 			}
@@ -383,7 +383,7 @@ func (g *certRotation) listDueKinds(s *state.State, n *state.Node) []string {
 		since = g.since
 	}
 	now := g.Now()
-	return slices.DeleteFunc(ListCertKinds(n), func(kind string) bool {
+	return slices.DeleteFunc(listCertKinds(n), func(kind string) bool {
 		der := selectCert(n, kind)
 		due := isCertDue(s, n, kind, since, now) || (g.postdated && isPostdated(der, now))
 		return !due || g.issued[cluster.DigestOf(der)]

@@ -95,11 +95,11 @@ func isPostdated(der []byte, now time.Time) bool {
 
 // HasPostdatedCert reports whether any of node n's certificates is not valid yet.
 func HasPostdatedCert(n *state.Node, now time.Time) bool {
-	return slices.ContainsFunc(ListCertKinds(n), func(kind string) bool { return isPostdated(selectCert(n, kind), now) })
+	return slices.ContainsFunc(listCertKinds(n), func(kind string) bool { return isPostdated(selectCert(n, kind), now) })
 }
 
 func listKindsDue(s *state.State, n *state.Node, since, now time.Time) (kinds []string) {
-	for _, kind := range ListCertKinds(n) {
+	for _, kind := range listCertKinds(n) {
 		if isCertDue(s, n, kind, since, now) {
 			kinds = append(kinds, kind)
 		}
@@ -107,8 +107,8 @@ func listKindsDue(s *state.State, n *state.Node, since, now time.Time) (kinds []
 	return kinds
 }
 
-// ListCertKinds returns the kinds of certificates that a node has.
-func ListCertKinds(n *state.Node) []string {
+// listCertKinds returns the kinds of certificates that a node has.
+func listCertKinds(n *state.Node) []string {
 	kinds := []string{state.CertServer, state.CertIdentity}
 	if n.Keys != nil {
 		kinds = append(kinds, state.CertCandidate)
@@ -148,8 +148,8 @@ func selectCert(n *state.Node, kind string) []byte {
 	return n.Certs.Candidate
 }
 
-// FindPin returns the digest by which the map or the roster lists a certificate.
-func FindPin(n *state.Node, c rpc.InstalledCert) (cluster.Digest, error) {
+// findPin returns the digest by which the map or the roster lists a certificate.
+func findPin(n *state.Node, c rpc.InstalledCert) (cluster.Digest, error) {
 	pin := cluster.DigestOf(c.Certificate)
 	if c.Kind != state.CertCandidate {
 		cert, err := pki.ParseCertDER(c.Certificate)
@@ -167,14 +167,14 @@ func FindPin(n *state.Node, c rpc.InstalledCert) (cluster.Digest, error) {
 // listPendingCerts returns node n's new certificates whose renewal is unfinished: the map or the roster
 // still lists an older certificate of the same kind.
 func listPendingCerts(n *state.Node) (certs []rpc.InstalledCert) {
-	for _, kind := range ListCertKinds(n) {
+	for _, kind := range listCertKinds(n) {
 		if len(n.Pins(kind)) < 2 {
 			// Skip parsing in the common case, because the master runs this check for every node every
 			// second.
 			continue
 		}
 		c := rpc.InstalledCert{Kind: kind, Certificate: selectCert(n, kind)}
-		if _, err := FindPin(n, c); err == nil {
+		if _, err := findPin(n, c); err == nil {
 			certs = append(certs, c)
 		}
 	}

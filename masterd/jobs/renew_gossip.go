@@ -140,9 +140,9 @@ func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func
 	return why
 }
 
-// RotateGossip replaces the gossip key after a node's removal, because the removed node still knows the
+// rotateGossip replaces the gossip key after a node's removal, because the removed node still knows the
 // key. It submits a separate job for this, so that the removal does not have to wait.
-func RotateGossip(ctx context.Context, r *engine.Run) error {
+func rotateGossip(ctx context.Context, r *engine.Run) error {
 	op, err := ops.ClusterRenewCrypto.Encode(ops.RenewRequest{Renew: wire.Renew{GossipKey: true}, AfterRemoval: true}, opcode.Options{})
 	if err != nil {
 		return err

@@ -32,10 +32,10 @@ const maxReasons = 5
 // keyTypeAnswer is a node's verdict on a key type.
 type keyTypeAnswer = engine.Answer[rpc.SSHJudgeReply]
 
-// CheckKeyType returns an error if the parameters after have a new SSH key type or size that the sshd of
+// checkKeyType returns an error if the parameters after have a new SSH key type or size that the sshd of
 // an online node is known to refuse. Otherwise it reports the nodes for which that is not known. It must
 // be called before the change is committed.
-func CheckKeyType(ctx context.Context, r *engine.Run, after state.Params) error {
+func checkKeyType(ctx context.Context, r *engine.Run, after state.Params) error {
 	spec := after.SSH().KeySpec()
 	if !usesSSHKeys(after) || spec == r.State().Params.SSH().KeySpec() {
 		return nil
@@ -55,10 +55,10 @@ func CheckKeyType(ctx context.Context, r *engine.Run, after state.Params) error 
 	return nil
 }
 
-// ReportKeyType is for a committed change of the parameters that CheckKeyType has not judged. If the change
+// reportKeyType is for a committed change of the parameters that checkKeyType has not judged. If the change
 // brings a key type into use, it reports the nodes whose sshd refuses that type. If the type is new, it
 // also reports the nodes for which that is not known.
-func ReportKeyType(ctx context.Context, r *engine.Run, before, after state.Params) {
+func reportKeyType(ctx context.Context, r *engine.Run, before, after state.Params) {
 	spec := after.SSH().KeySpec()
 	isNew := spec != before.SSH().KeySpec()
 	if !usesSSHKeys(after) || (usesSSHKeys(before) && !isNew) {
@@ -77,10 +77,10 @@ func ReportKeyType(ctx context.Context, r *engine.Run, before, after state.Param
 	}
 }
 
-// WarnOfKeyType warns if the sshd of a node that has come back online refuses the cluster's key type, which
+// warnOfKeyType warns if the sshd of a node that has come back online refuses the cluster's key type, which
 // may have changed in its absence. If the node cannot tell, nothing is reported, because the job promises
 // nothing about logins.
-func WarnOfKeyType(ctx context.Context, r *engine.Run, node cluster.NodeID) {
+func warnOfKeyType(ctx context.Context, r *engine.Run, node cluster.NodeID) {
 	params := r.State().Params
 	if !usesSSHKeys(params) {
 		return

@@ -43,7 +43,7 @@ var exposures = map[roles.StepKind]exposure{
 	stepRenewSigning:     {"--new-signing-keys", asRootNode | asPerson},
 	stepRenewGossip:      {"--new-gossip-key", asOfflineNode | asPerson | asScopedPerson},
 	stepSSHKeys:          {"--new-ssh-keys", asRootNode | asPerson},
-	StepRenewAuthorities: {"--new-service-authorities", asPerson | asScopedPerson},
+	stepRenewAuthorities: {"--new-service-authorities", asPerson | asScopedPerson},
 	stepRenewRAPI:        {"--new-rapi-certificate", asRootNode | asPerson},
 }
 
@@ -144,7 +144,7 @@ func (n *renewal) mayHaveKeys(s *state.State, part roles.StepKind, now time.Time
 		return isCANewer(s, n.Since, now)
 	case stepRenewGossip:
 		return slices.ContainsFunc(s.GossipKeys(), func(k cluster.Secret) bool { return !slices.Contains(n.Gossip, cluster.DigestOf(k.Reveal())) })
-	case StepRenewAuthorities:
+	case stepRenewAuthorities:
 		isNew := func(root state.GrantRoot) bool { return !slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
 		return slices.ContainsFunc(rotation.ListAuthorities(s), func(a state.GrantAuthority) bool {
 			return n.Rotation.coversAuthority(a.Name) && slices.ContainsFunc(a.Roots, isNew)
@@ -203,10 +203,10 @@ func formatCommand(op ops.RenewRequest, parts []roles.StepKind) string {
 	words := []string{"gnt-cluster renew-crypto"}
 	for _, part := range parts {
 		words = append(words, exposures[part].option)
-		if part == StepRenewAuthorities && op.Authority != "" {
+		if part == stepRenewAuthorities && op.Authority != "" {
 			words = append(words, "--authority", op.Authority)
 		}
-		if part == StepRenewAuthorities && op.Now {
+		if part == stepRenewAuthorities && op.Now {
 			words = append(words, "--now")
 		}
 	}

@@ -50,7 +50,7 @@ var renewParts = []renewPart{
 	{stepRenewGossip, "the gossip key", func(op ops.RenewRequest) bool { return op.GossipKey }, false, renewGossip},
 	{stepSSHKeys, "SSH keys", func(op ops.RenewRequest) bool { return op.SSHKeys }, true, rotateSSHKeys},
 	{
-		StepRenewAuthorities, "the authorities for services",
+		stepRenewAuthorities, "the authorities for services",
 		func(op ops.RenewRequest) bool { return op.Authorities || op.AuthoritiesDue }, false, renewAuthorities,
 	},
 	{stepRenewRAPI, "the certificate of the remote API", func(op ops.RenewRequest) bool { return op.RAPICertificate }, false, renewRAPI},
@@ -80,7 +80,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	}
 
 	for _, p := range renewParts {
-		if !p.asked(op) || (p.kind == StepRenewAuthorities && !hasAuthorityKeys(s)) {
+		if !p.asked(op) || (p.kind == stepRenewAuthorities && !hasAuthorityKeys(s)) {
 			continue
 		}
 		if err := p.checkRenewable(s, left.Renew.Node); err != nil {
@@ -92,7 +92,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	switch {
 	case len(left.Steps) > 0:
 	case op.Authorities || op.AuthoritiesDue:
-		return nil, findPart(StepRenewAuthorities).checkRenewable(s, left.Renew.Node)
+		return nil, findPart(stepRenewAuthorities).checkRenewable(s, left.Renew.Node)
 	default:
 		return nil, ops.Prereq(roles.WrongInput, "Please say what to renew")
 	}
@@ -106,7 +106,7 @@ func (p *renewPart) checkRenewable(s *state.State, node cluster.NodeID) error {
 	switch {
 	case p.kind == stepSSHKeys && !s.Params.SSHSetup:
 		return ops.Prereq(roles.WrongState, "The cluster does not manage SSH keys")
-	case p.kind == StepRenewAuthorities && !hasAuthorityKeys(s):
+	case p.kind == stepRenewAuthorities && !hasAuthorityKeys(s):
 		return ops.Prereq(roles.WrongState, "There are no authorities for services")
 	case n == nil:
 		return nil
@@ -129,7 +129,7 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 		return nil, err
 	}
 
-	if err := CheckKeyType(ctx, r, s.Params.Patch(patch)); err != nil {
+	if err := checkKeyType(ctx, r, s.Params.Patch(patch)); err != nil {
 		return nil, err
 	}
 
@@ -173,7 +173,7 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 // dryRunRenewal logs what a renewal would replace.
 func dryRunRenewal(ctx context.Context, r *engine.Run, left *checkpoint) (json.RawMessage, error) {
 	for _, step := range left.Steps {
-		if step.Kind != StepRenewAuthorities {
+		if step.Kind != stepRenewAuthorities {
 			r.LogDryRun("replace " + findPart(step.Kind).what + describeScope(r, left))
 		} else if err := dryRunRotation(ctx, r, left.Renew); err != nil {
 			return nil, err

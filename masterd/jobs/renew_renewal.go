@@ -86,32 +86,32 @@ func (left *checkpoint) listRetired(s *state.State) []cluster.SSHKey {
 	return old
 }
 
-// LockRenews lists the renewal steps that replace the secrets that autolock protects on a candidate's
+// lockRenews lists the renewal steps that replace the secrets that autolock protects on a candidate's
 // disk.
-var LockRenews = []roles.StepKind{stepRenewCA, stepRenewSigning, stepSSHKeys, StepRenewAuthorities, stepRenewRAPI}
+var lockRenews = []roles.StepKind{stepRenewCA, stepRenewSigning, stepSSHKeys, stepRenewAuthorities, stepRenewRAPI}
 
-// NoteExposedKeys records the current keys in the job's checkpoint, so that RenewExposedKeys can
+// noteExposedKeys records the current keys in the job's checkpoint, so that renewExposedKeys can
 // replace them later.
-func NoteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
+func noteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
 	s := r.State()
 	exposed := &renewal{Since: findRenewalStart(s, r.Now()), Rotation: rotationOrder{Exposed: true}}
 	exposed.noteKeys(s)
 	left.AddNote(rotationNote{Renew: exposed})
 }
 
-// AddExposedSSHStep appends a job step that replaces the SSH keys that NoteExposedKeys has recorded.
-func AddExposedSSHStep(left *engine.Checkpoint) { left.AddStep(stepSSHKeys) }
+// addExposedSSHStep appends a job step that replaces the SSH keys that noteExposedKeys has recorded.
+func addExposedSSHStep(left *engine.Checkpoint) { left.AddStep(stepSSHKeys) }
 
-// RenewExposedKeys replaces the keys that NoteExposedKeys has recorded. It runs after autolock has
+// renewExposedKeys replaces the keys that noteExposedKeys has recorded. It runs after autolock has
 // encrypted a candidate's data, because until then those keys could be read from that candidate's disk.
-func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {
+func renewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {
 	s := r.State()
 	left, err := readCheckpoint(stored)
 	if err != nil {
 		return err
 	}
 
-	for _, kind := range LockRenews {
+	for _, kind := range lockRenews {
 		if kind == stepRenewRAPI && len(s.RAPI.Cert) > 0 {
 			r.ReportWarning("rapi-key-known", nil, "The key of your own certificate for the remote API was readable on the disks",
 				finding.RunInCluster("gnt-cluster renew-crypto --rapi-certificate FILE").WithCondition("to replace it"))

@@ -140,7 +140,7 @@ func askSigningKey(ctx context.Context, r *engine.Run, s *state.State, n *state.
 	}
 	req := KeyRequest(s, n, n.Certs.Candidate)
 	req.Signing = &rpc.SigningOrder{Avoid: []candmap.SigningKey{n.Keys.Signing}}
-	keys, err := WithRetry(r.Master, engine.IsNotReady).KeyCreate(ctx, n.UUID, req)
+	keys, err := withRetry(r.Master, engine.IsNotReady).KeyCreate(ctx, n.UUID, req)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func retireSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		return !left.Renew.coversNode(n.UUID) || slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
 	})
 	answers := task.Collect(renewed, task.Unlimited, func(n *state.Node) (rpc.CandidateKeys, error) {
-		return WithRetry(r.Master, engine.IsNotReady).KeyCreate(bounded, n.UUID, KeyRequest(s, n, n.Certs.Candidate))
+		return withRetry(r.Master, engine.IsNotReady).KeyCreate(bounded, n.UUID, KeyRequest(s, n, n.Certs.Candidate))
 	})
 
 	var missed []string

@@ -146,10 +146,10 @@ func (g *SSHRotation) chooseShared(ctx context.Context) error {
 // key.
 func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node) (key cluster.SSHKey, err error) {
 	req := KeyRequest(s, n, n.Certs.Candidate)
-	req.SSHKey = MakeSSHOrder(s, g.shared, g.listAvoided(n))
-	keys, err := AskKeys(ctx, WithRetry(g.Master, engine.IsNotReady), s, n, req)
+	req.SSHKey = makeSSHOrder(s, g.shared, g.listAvoided(n))
+	keys, err := AskKeys(ctx, withRetry(g.Master, engine.IsNotReady), s, n, req)
 	if err == nil {
-		err = CheckSSH(n, req.SSHKey, keys.SSH)
+		err = checkSSH(n, req.SSHKey, keys.SSH)
 	}
 	if err == nil {
 		err = ProvedKeys(ctx, g.Master, s, n)

@@ -18,14 +18,14 @@ import (
 // read their configuration before the new key was added. It then waits until every login in progress on
 // any node has succeeded or failed.
 //
-// The overlap lasts at least OverlapFloor, because nodes cannot detect every such login. It lasts at
-// most OverlapHold, even if a node cannot check its logins. Meanwhile, the map is resent every
-// OverlapPause to nodes that have not acknowledged it. A demoted node's key is removed immediately,
+// The overlap lasts at least overlapFloor, because nodes cannot detect every such login. It lasts at
+// most overlapHold, even if a node cannot check its logins. Meanwhile, the map is resent every
+// overlapPause to nodes that have not acknowledged it. A demoted node's key is removed immediately,
 // without an overlap.
 const (
-	OverlapFloor = 300 * time.Millisecond
-	OverlapHold  = 5 * time.Second
-	OverlapPause = 500 * time.Millisecond
+	overlapFloor = 300 * time.Millisecond
+	overlapHold  = 5 * time.Second
+	overlapPause = 500 * time.Millisecond
 )
 
 // holdOldKeys waits until the old keys can be removed or the renewal is canceled.
@@ -47,7 +47,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 
 	for {
 		if spread.Done == spread.All {
-			floor, stop := context.WithTimeout(limit, OverlapFloor)
+			floor, stop := context.WithTimeout(limit, overlapFloor)
 			clients = g.listUnsettled(limit, at, clients, true)
 			if len(clients) == 0 {
 				<-floor.Done()
@@ -62,8 +62,8 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 			}
 		}
 
-		if task.Pause(limit, OverlapPause, nil) != nil {
-			// This returns nil if OverlapHold has expired or the renewal was canceled, since neither
+		if task.Pause(limit, overlapPause, nil) != nil {
+			// This returns nil if overlapHold has expired or the renewal was canceled, since neither
 			// ends ctx.
 			return context.Cause(ctx)
 		}
@@ -77,10 +77,10 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 	}
 }
 
-// limitHold returns a context that ends after OverlapHold, or when the renewal is canceled. A goroutine
+// limitHold returns a context that ends after overlapHold, or when the renewal is canceled. A goroutine
 // watches for the cancellation. The returned function stops that goroutine and waits for it to exit.
 func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, stop func()) {
-	limit, cancel := slack.WithTimeout(ctx, OverlapHold)
+	limit, cancel := slack.WithTimeout(ctx, overlapHold)
 
 	done := make(chan struct{})
 	go func() {

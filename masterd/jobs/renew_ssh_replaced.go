@@ -11,10 +11,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ListReplacedSSHKeys returns the fingerprints of the candidates' SSH keys that the job's operation with
+// listReplacedSSHKeys returns the fingerprints of the candidates' SSH keys that the job's operation with
 // index op has replaced: the keys that its checkpoint records and that no candidate has any more. The
 // checkpoint is replicated, so the result is the same after a change of master.
-func ListReplacedSSHKeys(r *engine.Run, op int) (fingerprints []string) {
+func listReplacedSSHKeys(r *engine.Run, op int) (fingerprints []string) {
 	s := r.State()
 	var left struct {
 		Op    int          `json:"op"`

@@ -18,31 +18,31 @@ func isSharing(r *engine.Run) bool {
 	return s.Params.SSHSetup && (s.Params.SSHKeyMode == cluster.KeyShared || len(s.Shared) > 0)
 }
 
-// AddSharedKeyStep adds a job step that replaces the candidates' shared SSH key, if there is one, after
+// addSharedKeyStep adds a job step that replaces the candidates' shared SSH key, if there is one, after
 // a demotion. With --no-rotate, it only reports a warning.
 //
 // The demoted node knows the old key, and the other nodes still accept that key from any candidate's
 // address. The new step therefore runs first, before any step that waits for the demoted node.
-func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
+func addSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	switch {
 	case !isSharing(r):
 		return
 	case r.NoRotate:
-		WarnOfSharedKey(r, left.Node.Name)
+		warnOfSharedKey(r, left.Node.Name)
 		return
 	}
-	RetireSharedKeys(left, roles.SharedSSHKeys(r.State()))
+	retireSharedKeys(left, roles.SharedSSHKeys(r.State()))
 }
 
-// WarnOfSharedKey warns that node, a former candidate, still knows the shared SSH key.
-func WarnOfSharedKey(r *engine.Run, node cluster.Name) {
+// warnOfSharedKey warns that node, a former candidate, still knows the shared SSH key.
+func warnOfSharedKey(r *engine.Run, node cluster.Name) {
 	r.ReportWarning("shared-key-known", finding.AboutNode(node, "anybody with this key and the address of a candidate can still log in to every node"),
 		"knows the SSH key that the master candidates share", finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"))
 }
 
-// RetireSharedKeys inserts a step that replaces the given shared SSH keys before the job's other
+// retireSharedKeys inserts a step that replaces the given shared SSH keys before the job's other
 // remaining steps. The step does not wait for logins in progress.
-func RetireSharedKeys(left *engine.Checkpoint, keys []cluster.SSHKey) {
+func retireSharedKeys(left *engine.Checkpoint, keys []cluster.SSHKey) {
 	prependSSHStep(left, rotationNote{Retire: keys, Now: true})
 }
 
@@ -51,9 +51,9 @@ func prependSSHStep(left *engine.Checkpoint, note rotationNote) {
 	left.AddNote(note)
 }
 
-// CheckNoRotate validates the --no-rotate option, which keeps the shared SSH key after a demotion. The
+// checkNoRotate validates the --no-rotate option, which keeps the shared SSH key after a demotion. The
 // option is refused over the remote API, and if the candidates share no key.
-func CheckNoRotate(r *engine.Run) error {
+func checkNoRotate(r *engine.Run) error {
 	switch {
 	case r.NoRotate && r.RAPI:
 		return ops.Prereq(roles.WrongState, "Only root on the master may leave the shared SSH key as it is")
@@ -74,9 +74,9 @@ func planSSHKeys(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawM
 	return r.Commit(ctx, r.NewCheckpoint(stepSSHKeys), engine.UpdateOnly)
 }
 
-// FollowSettings adds a job step that replaces the candidates' SSH keys, if the change of the cluster
+// followSettings adds a job step that replaces the candidates' SSH keys, if the change of the cluster
 // parameters from s.Params to after requires new keys.
-func FollowSettings(left *engine.Checkpoint, s *state.State, after state.Params) {
+func followSettings(left *engine.Checkpoint, s *state.State, after state.Params) {
 	before, next := s.Params.SSH(), after.SSH()
 	var note rotationNote
 	switch {

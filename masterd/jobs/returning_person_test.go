@@ -19,7 +19,7 @@ func TestKnownPasswordDoesNotDelayAnAddition(t *testing.T) {
 
 	w.finish(w.submit(admin("bob", `"remove":true`)))
 	w.remaining = remaining.List{{
-		ID: "1", Holder: MakePersonHolder("bob"), Credential: remaining.Password, Reason: remaining.KnownPassword, Severity: remaining.Waiting,
+		ID: "1", Holder: makePersonHolder("bob"), Credential: remaining.Password, Reason: remaining.KnownPassword, Severity: remaining.Waiting,
 	}}
 
 	j := w.finish(w.submit(admin("bob", `"new":true,"from":["192.0.2.0/24"],"ssh":`+string(keys))))

@@ -151,7 +151,7 @@ func TestRemovedNodeIsFoundByAnyName(t *testing.T) {
 	w := newWorld(t, 3, 1)
 	w.finish(w.submit(remove(3)))
 	for ref, want := range map[string]bool{"node3.lab.test": true, "node3": true, "node2": false, "node": false, "node9": false, "": false} {
-		if got, ok := FindRemoved(w.State(), ref); ok != want || ok && got.Name != cluster.Name("node3.lab.test") {
+		if got, ok := findRemoved(w.State(), ref); ok != want || ok && got.Name != cluster.Name("node3.lab.test") {
 			t.Errorf("%q: %v, %t", ref, got.Name, ok)
 		}
 	}

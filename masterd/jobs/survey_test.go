@@ -19,7 +19,7 @@ import (
 
 const slowSurvey = 5 * time.Second
 
-// SurveyNodes takes long for a survey that leaves out slowNode.
+// surveyNodes takes long for a survey that leaves out slowNode.
 func (w *queueWorld) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	if slices.Contains(except, w.slowNode) {
 		_ = engine.AwaitChannel(ctx, time.After(slowSurvey))

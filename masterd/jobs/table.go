@@ -10,17 +10,17 @@ import (
 
 // Table holds all operations and steps that the job engine can run.
 var Table = &engine.Table{
-	Operations: slices.Concat(NodeOperations, ClusterOperations, PeopleOperations, RenewalOperations, GrantOperations),
-	Steps:      slices.Concat(NodeSteps, PeopleSteps, RenewalSteps),
+	Operations: slices.Concat(nodeOperations, clusterOperations, peopleOperations, renewalOperations, grantOperations),
+	Steps:      slices.Concat(nodeSteps, peopleSteps, renewalSteps),
 
-	CheckOptions: CheckNoRotate,
+	CheckOptions: checkNoRotate,
 	WarnOfCommand: func(r *engine.Run, command func() (kind string, body any)) {
-		WarnOfLostFiles(r, command)
-		WarnOfRecoveryKey(r, command)
-		WarnOfHoldings(r, command)
+		warnOfLostFiles(r, command)
+		warnOfRecoveryKey(r, command)
+		warnOfHoldings(r, command)
 	},
-	Settle:       SettleGrants,
-	NeedsOnlyMap: NeedsOnlyMap,
-	Survey:       SurveyNodes,
-	RecordAccess: RecordRemaining,
+	Settle:       settleGrants,
+	NeedsOnlyMap: needsOnlyMap,
+	Survey:       surveyNodes,
+	RecordAccess: recordRemaining,
 }
