@@ -14,10 +14,10 @@ GOSETTINGS := CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath'
 LESSGC := GOGC=400
 
 # Tools of other projects. The rule at the end of this file builds them when they are needed.
-DEADCODE := .cache/tools/golang.org/x/tools/cmd/deadcode@v0.51.0/deadcode
+DEADCODE := .cache/tools/golang.org/x/tools/cmd/deadcode@v0.54.0/deadcode
 GOFUMPT := .cache/tools/mvdan.cc/gofumpt@v0.12.0/gofumpt
-GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.10.0/govulncheck
-NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3/nfpm
+GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.11.0/govulncheck
+NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2/nfpm
 STATICCHECK := .cache/tools/honnef.co/go/tools/cmd/staticcheck@v0.8.2/staticcheck
 
 ##@ Build

@@ -16,7 +16,7 @@ type NodeID = UUID
 // NewUUID returns a random UUID.
 func NewUUID() UUID {
 	var u UUID
-	_, _ = rand.Read(u[:]) // never fails since Go 1.24
+	_, _ = rand.Read(u[:]) // never fails
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80
 	return u

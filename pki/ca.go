@@ -127,7 +127,7 @@ func (ca *CA) MarshalKey() (cluster.Secret, error) {
 // and do not reveal how many certificates have been issued.
 func newSerial() *big.Int {
 	var b [serialBytes]byte
-	_, _ = rand.Read(b[:]) // never fails since Go 1.24
+	_, _ = rand.Read(b[:]) // never fails
 	b[serialBytes-1] |= 1  // make sure that the serial number is not zero
 	return new(big.Int).SetBytes(b[:])
 }

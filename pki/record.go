@@ -95,7 +95,7 @@ type RecordSpec struct {
 // seed to put into the token. The cluster keeps only the public key derived from the seed.
 func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	seed := make([]byte, ed25519.SeedSize)
-	_, _ = rand.Read(seed) // never fails since Go 1.24
+	_, _ = rand.Read(seed) // never fails
 	pub, _ := ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)
 
 	ttl := spec.TTL

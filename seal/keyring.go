@@ -187,7 +187,7 @@ func (k *Keyring) replace(keys []*dataKey, lock LockKey) error {
 	}
 
 	var nonce [nonceSize]byte
-	_, _ = rand.Read(nonce[:]) // never fails since Go 1.24
+	_, _ = rand.Read(nonce[:]) // never fails
 	opts := atomicfile.Durable(0o600)
 	opts.FS = k.fs
 	if err := atomicfile.Write(k.path, encodeKeyring(k.ctx, set, nonce), opts); err != nil {
@@ -200,7 +200,7 @@ func (k *Keyring) replace(keys []*dataKey, lock LockKey) error {
 
 func randomKey() (*dataKey, error) {
 	secret := make([]byte, keySize)
-	_, _ = rand.Read(secret) // never fails since Go 1.24
+	_, _ = rand.Read(secret) // never fails
 	return newDataKey(secret, Active)
 }
 

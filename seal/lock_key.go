@@ -25,7 +25,7 @@ type LockKey struct{ secret cluster.Secret }
 // NewLockKey returns a new random key.
 func NewLockKey() LockKey {
 	secret := make([]byte, keySize)
-	_, _ = rand.Read(secret) // never fails since Go 1.24
+	_, _ = rand.Read(secret) // never fails
 	return LockKey{cluster.NewSecret(secret)}
 }
 

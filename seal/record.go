@@ -39,7 +39,7 @@ func (h header) keyID() KeyID { return KeyID(h[1:]) }
 // records.
 func (k *Keyring) Seal(purpose string, index uint64, plaintext []byte) []byte {
 	var nonce [nonceSize]byte
-	_, _ = rand.Read(nonce[:]) // never fails since Go 1.24
+	_, _ = rand.Read(nonce[:]) // never fails
 	return k.seal(nonce, purpose, index, plaintext)
 }
 

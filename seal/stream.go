@@ -53,7 +53,7 @@ var errStreamClosed = errors.New("stream is closed")
 // be read only with the same purpose and index. The caller must close the stream before closing w.
 func (k *Keyring) NewStreamWriter(w io.Writer, purpose string, index uint64) (*StreamWriter, error) {
 	var salt [saltSize]byte
-	_, _ = rand.Read(salt[:]) // never fails since Go 1.24
+	_, _ = rand.Read(salt[:]) // never fails
 	return k.newStreamWriter(w, salt, purpose, index)
 }
 

@@ -77,7 +77,7 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 	}
 
 	gossip := make([]byte, gossipKeySize)
-	_, _ = rand.Read(gossip) // never fails since Go 1.24
+	_, _ = rand.Read(gossip) // never fails
 	body := state.Genesis{
 		Cluster:      state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster, FirstLevel: cluster.FeatureLevel},
 		Params:       makeParams(r.Init),

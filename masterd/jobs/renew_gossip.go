@@ -78,7 +78,7 @@ func switchGossipKey(ctx context.Context, r *engine.Run, keys []cluster.Secret) 
 
 func newGossipKey() cluster.Secret {
 	key := make([]byte, gossip.KeySize)
-	_, _ = rand.Read(key) // never fails since Go 1.24
+	_, _ = rand.Read(key) // never fails
 	return cluster.NewSecret(key)
 }
 

@@ -60,7 +60,7 @@ func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins
 		known:  map[[32]byte]time.Time{},
 		failed: map[netip.Prefix]*failureCount{},
 	}
-	_, _ = rand.Read(l.secret[:]) // never fails since Go 1.24
+	_, _ = rand.Read(l.secret[:]) // never fails
 	// Compute the dummy hash only at the first login, so that the slow hashing does not delay this
 	// node's promotion to candidate.
 	l.dummyHash = sync.OnceValues(func() (cluster.Secret, error) { return rapiusers.HashBytes(l.secret[:]) })

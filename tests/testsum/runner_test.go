@@ -14,7 +14,7 @@ import (
 // enterModule changes into a module that has the real package suite, and these files.
 func enterModule(t *testing.T, files map[string]string) {
 	t.Helper()
-	files["go.mod"] = "module rolekey\n\ngo 1.26\n"
+	files["go.mod"] = "module rolekey\n\ngo 1.27\n"
 	for _, name := range []string{"suite.go", "race.go", "no_race.go"} {
 		name = "tests/harness/suite/" + name
 		text, err := os.ReadFile("../../" + name)

@@ -46,7 +46,7 @@ func writeFiles(t *testing.T, files map[string]string) string {
 // goTest runs `go test -json` on a module made of the given files.
 func goTest(t *testing.T, files map[string]string, args ...string) []byte {
 	t.Helper()
-	files["go.mod"] = "module m\n\ngo 1.26\n"
+	files["go.mod"] = "module m\n\ngo 1.27\n"
 	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-trimpath", "-ldflags=-w", "-count=1"}, args...)...)
 	cmd.Dir = writeFiles(t, files)
 	out, _ := cmd.Output() // many test cases fail on purpose

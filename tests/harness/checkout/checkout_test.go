@@ -65,7 +65,7 @@ func TestBuildFollowsSources(t *testing.T) {
 func TestGoDoesNotCacheResults(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	root := t.TempDir()
-	writeFile(t, root, "go.mod", "module m\n\ngo 1.26\n")
+	writeFile(t, root, "go.mod", "module m\n\ngo 1.27\n")
 	for name, body := range map[string]string{
 		"control": "func TestA(*testing.T) {}",
 		"early":   "func TestA(*testing.T) {}\nfunc TestMain(m *testing.M) { DisableTestCache(); m.Run() }",
