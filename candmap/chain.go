@@ -118,9 +118,9 @@ func (c *chain) save() error {
 	return errors.Join(errs...)
 }
 
-// hasUnsavedAuthority reports whether a map that changed the signing authority has not been stored yet.
+// hasUnsavedSigners reports whether a map that changed the signing authority has not been stored yet.
 // Later maps cannot be verified without such a map.
-func (c *chain) hasUnsavedAuthority() bool {
+func (c *chain) hasUnsavedSigners() bool {
 	return slices.ContainsFunc(c.listUnsaved(), func(l Link) bool { return l.Authority })
 }
 

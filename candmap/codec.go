@@ -23,19 +23,19 @@ const maxBeaconItems = 16
 // Stamp returns t as documents store it: UTC, whole milliseconds, no monotonic reading.
 func Stamp(t time.Time) time.Time { return t.Round(0).UTC().Truncate(time.Millisecond) }
 
-// stamp is a time that is encoded in timeLayout.
-type stamp time.Time
+// wireTime is a time that is encoded in timeLayout.
+type wireTime time.Time
 
-func (s stamp) MarshalText() ([]byte, error) {
+func (s wireTime) MarshalText() ([]byte, error) {
 	return []byte(time.Time(s).UTC().Format(timeLayout)), nil
 }
 
-func (s *stamp) UnmarshalText(b []byte) error {
+func (s *wireTime) UnmarshalText(b []byte) error {
 	t, err := time.Parse(timeLayout, string(b))
 	if err != nil {
 		return fmt.Errorf("parse time %.40q: want the form %s", b, timeLayout)
 	}
-	*s = stamp(t)
+	*s = wireTime(t)
 	return nil
 }
 
@@ -52,7 +52,7 @@ type wireMap struct {
 	Epoch           uint64           `json:"epoch"`
 	Version         uint64           `json:"version"`
 	Previous        cluster.Digest   `json:"previous"`
-	Issued          stamp            `json:"issued"`
+	Issued          wireTime         `json:"issued"`
 	LeaseSeconds    uint32           `json:"lease_seconds"`
 	SSHLeaseSeconds uint32           `json:"ssh_lease_seconds"`
 	Policy          cluster.Policy   `json:"policy"`
@@ -80,7 +80,7 @@ func (m *Map) Encode() ([]byte, error) {
 	}
 
 	w := wireMap{
-		m.Cluster, m.Epoch, m.Version, m.Previous, stamp(m.Issued), m.LeaseSeconds, m.SSHLeaseSeconds,
+		m.Cluster, m.Epoch, m.Version, m.Previous, wireTime(m.Issued), m.LeaseSeconds, m.SSHLeaseSeconds,
 		m.Policy, m.SSHReach, m.Master, slices.Clone(notNil(m.Candidates)), m.Roster, m.Recovery,
 		m.PeopleLeaseSeconds, convertList(m.People, encodePerson), m.FailoverBy,
 		m.MinRSABits, joinNodeIDs(m.ScopeNodes), convertList(m.Scopes, notNil), convertList(m.ScopedPeople, encodeScopedPerson),
@@ -119,7 +119,7 @@ type wireBeacon struct {
 	Epoch   uint64         `json:"epoch"`
 	Version uint64         `json:"version"`
 	Map     cluster.Digest `json:"map"`
-	Time    stamp          `json:"time"`
+	Time    wireTime       `json:"time"`
 }
 
 // Encode checks the beacon and returns its canonical JSON.
@@ -130,7 +130,7 @@ func (b *Beacon) Encode() ([]byte, error) {
 	if err := checkTime("time", b.Time); err != nil {
 		return nil, wrapCode("encode beacon", err)
 	}
-	return marshalWithin(wireBeacon{b.Cluster, b.Epoch, b.Version, b.Map, stamp(b.Time)}, MaxBeaconPayload)
+	return marshalWithin(wireBeacon{b.Cluster, b.Epoch, b.Version, b.Map, wireTime(b.Time)}, MaxBeaconPayload)
 }
 
 // DecodeBeacon decodes a beacon, and accepts only its canonical form.

@@ -134,8 +134,8 @@ func TestG3FailoversGainNoTime(t *testing.T) {
 	n := newDatedNode(t)
 	origin := n.Lease().Origin()
 	n.clock.Advance(time.Hour)
-	for turn := range time.Duration(10) {
-		n.deliverMap(turn*time.Second - turn%2*20*time.Second)
+	for installLock := range time.Duration(10) {
+		n.deliverMap(installLock*time.Second - installLock%2*20*time.Second)
 	}
 	if lost := origin.Sub(n.Lease().Origin()); lost != 0 {
 		t.Errorf("the learned time went back by %s", lost)

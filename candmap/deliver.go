@@ -25,7 +25,7 @@ func (k *Keeper) Deliver(ctx context.Context, maps []Envelope, docs [][]byte) (A
 
 // delivery holds the arguments of Deliver. The field doubt reports which maps the node must refuse
 // because it was out of contact. That field is a function, because the answer may change while Deliver
-// waits for the lock Keeper.turn.
+// waits for the lock Keeper.installLock.
 type delivery struct {
 	maps  []Envelope
 	docs  [][]byte
@@ -50,28 +50,28 @@ func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 		return k.Ack(), err
 	}
 
-	if err := k.acquireLock(ctx, k.turn); err != nil {
+	if err := k.acquireLock(ctx, k.installLock); err != nil {
 		return k.Ack(), fmt.Errorf("deliver map: %w", err)
 	}
 	held, err := k.enforceNewer(ctx, seen, taken, err, d)
-	return k.settleAndAcknowledge(ctx), k.classifyRefusal(held, d.maps, err)
+	return k.enforceAndAcknowledge(ctx), k.classifyRefusal(held, d.maps, err)
 }
 
-// settleAndAcknowledge applies and stores the current map and roster, and returns the acknowledgement.
+// enforceAndAcknowledge applies and stores the current map and roster, and returns the acknowledgement.
 // If a newer map comes into force in the meantime, that map is applied and stored, too. An
 // acknowledgement always describes the newest map. If it reported unfinished work, the sender would
 // wrongly conclude that this node does not apply maps.
-func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
+func (k *Keeper) enforceAndAcknowledge(ctx context.Context) Ack {
 	for {
-		k.settle(ctx, false)
+		k.enforceAndStore(ctx, false)
 		a := k.Ack()
 		if !a.Faults.HasCode(fault.Unfinished) || ctx.Err() != nil {
 			return a
 		}
 		// Take and release the delivery lock to wait until Effects.Revoke has returned for the newer
 		// map.
-		if k.acquireLock(ctx, k.turn) == nil {
-			k.releaseLock(k.turn)
+		if k.acquireLock(ctx, k.installLock) == nil {
+			k.releaseLock(k.installLock)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 func (k *Keeper) enforceNewer(
 	ctx context.Context, seen *View, taken []*Verified, err error, d *delivery,
 ) (*Verified, error) {
-	defer k.releaseLock(k.turn)
+	defer k.releaseLock(k.installLock)
 
 	old := k.View()
 	if old.Map != seen.Map {

@@ -23,7 +23,7 @@ func (k *Keeper) Since(from cluster.Version) []Envelope {
 	if !view.At().Newer(from) {
 		return nil
 	}
-	links := k.listAuthorityChanges(from, view.At())
+	links := k.listSignerChanges(from, view.At())
 	page, whole := k.read(links)
 	if !whole {
 		return page
@@ -49,16 +49,16 @@ func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 // pass to Fill. If the maps do not fit into one response, only the newest ones are returned. A node
 // that needs even older maps could not catch up anyway, because its TrustPeriod has long expired.
 func (k *Keeper) Chain() []Envelope {
-	links := k.listAuthorityChanges(cluster.Version{}, k.View().At())
+	links := k.listSignerChanges(cluster.Version{}, k.View().At())
 	slices.Reverse(links)
 	newest, _ := k.read(links)
 	slices.Reverse(newest)
 	return newest
 }
 
-// listAuthorityChanges returns the links of the maps that changed the signing authority strictly
+// listSignerChanges returns the links of the maps that changed the signing authority strictly
 // between the two given versions.
-func (k *Keeper) listAuthorityChanges(after, before cluster.Version) []Link {
+func (k *Keeper) listSignerChanges(after, before cluster.Version) []Link {
 	return slices.DeleteFunc(k.chain.copyLinks(), func(l Link) bool {
 		return !l.Authority || !l.At.Newer(after) || !before.Newer(l.At)
 	})

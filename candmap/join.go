@@ -94,19 +94,19 @@ func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose f
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
 		return k.Ack(), err
 	}
-	if err := k.acquireLock(ctx, k.turn); err != nil {
+	if err := k.acquireLock(ctx, k.installLock); err != nil {
 		return k.Ack(), err
 	}
 	if err := k.enforceChosenMaps(ctx, docs, choose); err != nil {
 		return k.Ack(), err
 	}
 	k.Vouch()
-	k.settle(ctx, true)
+	k.enforceAndStore(ctx, true)
 	return k.Ack(), nil
 }
 
 func (k *Keeper) enforceChosenMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) error {
-	defer k.releaseLock(k.turn)
+	defer k.releaseLock(k.installLock)
 	taken, err := choose()
 	if err != nil || len(taken) == 0 {
 		return err

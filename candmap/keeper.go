@@ -38,22 +38,22 @@ type Keeper struct {
 	// NeedsUpgrade.
 	unreadable atomic.Pointer[unreadable]
 
-	// turn is the lock that lets only one call at a time install maps. It is a channel, not a mutex, so
+	// installLock is the lock that lets only one call at a time install maps. It is a channel, not a mutex, so
 	// that a caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as
 	// idle.
-	turn chan struct{}
+	installLock chan struct{}
 
 	// staged holds the documents received so far for a roster that is still incomplete, by hash. It is
-	// guarded by the lock Keeper.turn.
+	// guarded by the lock Keeper.installLock.
 	staged map[cluster.Digest][]byte
 
 	// revoked is the newest view for which Effects.Revoke has returned. Initially it is the view loaded
 	// from the store. Only this view is passed to Effects.Apply, because Apply must run after Revoke.
-	// Writers hold the lock Keeper.turn.
+	// Writers hold the lock Keeper.installLock.
 	revoked atomic.Pointer[View]
 
 	// disk is the lock held while files are updated to match the view. Maps are put in force under a
-	// separate lock, Keeper.turn, so that a hanging disk does not delay the next revocation.
+	// separate lock, Keeper.installLock, so that a hanging disk does not delay the next revocation.
 	disk      chan struct{}
 	done      done
 	announced *View // the last view passed to OnChange; guarded by the disk lock
@@ -103,7 +103,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 		cfg.Log = zap.NewNop()
 	}
 
-	k := &Keeper{cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), disk: make(chan struct{}, 1), later: make(chan struct{}, 1)}
+	k := &Keeper{cfg: cfg, wake: make(chan struct{}, 1), installLock: make(chan struct{}, 1), disk: make(chan struct{}, 1), later: make(chan struct{}, 1)}
 	k.chain.store = cfg.Store
 	k.done.problems = map[fault.Code]string{}
 	k.view.Store(&View{})
@@ -234,21 +234,21 @@ func (k *Keeper) Fresh() bool { return k.Left() > 0 }
 
 // acquireLock acquires the given channel lock, k.turn or k.disk. It returns an error if ctx is done
 // while it waits. A free lock is acquired even if ctx is already done.
-func (k *Keeper) acquireLock(ctx context.Context, turn chan struct{}) error {
+func (k *Keeper) acquireLock(ctx context.Context, installLock chan struct{}) error {
 	select {
-	case turn <- struct{}{}:
+	case installLock <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case turn <- struct{}{}:
+	case installLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (k *Keeper) releaseLock(turn chan struct{}) { <-turn }
+func (k *Keeper) releaseLock(installLock chan struct{}) { <-installLock }
 
 // renewLeaseFrom renews the lease from t, the timestamp of a verified map or beacon. The caller must
 // hold the lock k.news.

@@ -11,7 +11,7 @@ import (
 // wirePerson is the JSON form of Person.
 type wirePerson struct {
 	Name  string         `json:"name"`
-	Until *stamp         `json:"until"`
+	Until *wireTime      `json:"until"`
 	SSH   []wireKey      `json:"ssh"`
 	From  []netip.Prefix `json:"from"`
 }
@@ -33,7 +33,7 @@ func encodePerson(p Person) wirePerson {
 		w.SSH = append(w.SSH, wireKey{k, p.Options.Find(k)})
 	}
 	if !p.Until.IsZero() {
-		w.Until = new(stamp(p.Until))
+		w.Until = new(wireTime(p.Until))
 	}
 	return w
 }

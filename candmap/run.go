@@ -103,7 +103,7 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 			soon = false
 		}
 
-		k.settle(ctx, true)
+		k.enforceAndStore(ctx, true)
 		if err := k.saveLast(&saved, k.computeThirdOfLease()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
 		}

@@ -72,13 +72,13 @@ func (k *Keeper) swap(next *View) {
 	k.renewLeaseFrom(k.newest.Time)
 }
 
-// settle applies and stores the view in k.revoked, and starts over if k.revoked changes in the
+// enforceAndStore applies and stores the view in k.revoked, and starts over if k.revoked changes in the
 // meantime. If ctx is done while another call holds the disk lock, settle returns and leaves the work
 // to that call or to Run.
 //
 // Some data can be fetched again after a crash. If the argument all is true, settle writes this data
 // too. Otherwise it may leave these writes to Run.
-func (k *Keeper) settle(ctx context.Context, all bool) {
+func (k *Keeper) enforceAndStore(ctx context.Context, all bool) {
 	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return
 	}
@@ -87,7 +87,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	ctx = context.WithoutCancel(ctx)
 	for {
 		view := k.revoked.Load()
-		k.settleOnce(ctx, view)
+		k.enforceAndStoreOnce(ctx, view)
 		if k.revoked.Load() == view {
 			break
 		}
@@ -100,13 +100,13 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	task.Poke(k.later)
 }
 
-// savePostponed does the writes that Keeper.settle may postpone. It saves the roster, and also the
+// savePostponed does the writes that Keeper.enforceAndStore may postpone. It saves the roster, and also the
 // chain if a change of the signing authority is still unsaved. The caller must hold the lock k.disk.
 //
 // A candidate waits for these writes before it acknowledges a map. Other nodes need not wait, because
 // they can fetch lost data again.
 func (k *Keeper) savePostponed() {
-	if k.chain.hasUnsavedAuthority() {
+	if k.chain.hasUnsavedSigners() {
 		k.recordOutcome(fault.ChainUnsaved, k.chain.save())
 	}
 	k.saveRoster(k.revoked.Load())
@@ -134,7 +134,7 @@ func (k *Keeper) saveRoster(v *View) {
 	}
 }
 
-func (k *Keeper) settleOnce(ctx context.Context, view *View) {
+func (k *Keeper) enforceAndStoreOnce(ctx context.Context, view *View) {
 	if view.Map == nil {
 		return
 	}

@@ -28,7 +28,7 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	}
 
 	before := m.node.State()
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		if err := mayAdmit(ctx, l, spec); err != nil {
 			return rapi.AdmitResult{}, err
 		}
@@ -41,14 +41,14 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	rec.Remote = spec.Remote
 	rec.Person = audit.CallerOf(ctx).Person
 
-	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
+	if _, err := m.Change(ctx, state.KindJoinTokenCreate, state.JoinTokenCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
 		return rapi.AdmitResult{}, err
 	}
 
 	// The author's access may have ended while the request was under way, for example during the hooks.
 	// That change did not revoke this token, so keep its secret from the caller.
 	if state.HasLostAuthor(rec, before, m.node.State()) {
-		return rapi.AdmitResult{}, cmp.Or(d.RevokeAdmission(ctx, rec.ID, spec.Actor, spec.Request), errAuthorLost)
+		return rapi.AdmitResult{}, cmp.Or(d.RevokeJoinToken(ctx, rec.ID, spec.Actor, spec.Request), errAuthorLost)
 	}
 
 	held := m.keeper.View().Map
@@ -84,7 +84,7 @@ func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error 
 // some candidates may lack that map.
 func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	for _, e := range slices.Backward(s.Chain) {
-		if e.Authority && !e.Version.Newer(held.At()) && !s.Replaced(e) {
+		if e.ChangesSigners && !e.Version.Newer(held.At()) && !s.Replaced(e) {
 			return e.Hash
 		}
 	}
@@ -113,13 +113,13 @@ func listJoinAddresses(m *candmap.Verified) []netip.AddrPort {
 	return out
 }
 
-// RevokeAdmission implements rapi.Backend.
-func (d *Daemon) RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error {
+// RevokeJoinToken implements rapi.Backend.
+func (d *Daemon) RevokeJoinToken(ctx context.Context, id cluster.UUID, actor, request string) error {
 	m, err := d.running()
 	if err != nil {
 		return err
 	}
-	_, err = m.Change(ctx, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: id}, actor, request)
+	_, err = m.Change(ctx, state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: id}, actor, request)
 	return err
 }
 
@@ -139,21 +139,21 @@ func (m *candidate) serveAdmit(ctx context.Context, q *rpc.Request) (any, error)
 		err = cluster.Errorf(cluster.CodeBusy, "this candidate has restarted, and cannot check the join token until there is a master")
 	}
 	if err != nil {
-		m.auditAdmission(q, req.Request, err)
+		m.auditJoinToken(q, req.Request, err)
 	}
 	return reply, err
 }
 
-// auditAdmission writes to the audit log that a machine's request to join was refused. The logged name
+// auditJoinToken writes to the audit log that a machine's request to join was refused. The logged name
 // is taken from the request, and is not verified.
-func (m *candidate) auditAdmission(q *rpc.Request, request json.RawMessage, err error) {
+func (m *candidate) auditJoinToken(q *rpc.Request, request json.RawMessage, err error) {
 	var body struct {
 		Name   string `json:"name"`
 		Record string `json:"record"`
 	}
 	_ = json.Unmarshal(request, &body) // best effort: the request may have been refused as malformed
 	m.d.audit.Write(audit.Event{
-		Act:    audit.AdmissionRefused,
+		Act:    audit.JoinTokenRefused,
 		Caller: q.Caller(),
 		Target: body.Name,
 		Before: audit.Values{"record": body.Record},

@@ -75,7 +75,7 @@ func (d *Daemon) Nodes() []rapi.NodeStatus {
 	}
 
 	now := d.cfg.Now()
-	l := m.office.holder()
+	l := m.leadership.holder()
 	var margins clocks.Margins
 	if l != nil {
 		margins = l.FindMargins()
@@ -101,7 +101,7 @@ func statusOf(node cluster.NodeID, c leader.Contact, m clocks.Margin, now time.T
 		s.Locked = c.Ack.MasterdLocked
 		s.LeaseUntil = m.StateEnd(c.Ack.LeaseUntil)
 		s.SSHUntil = m.StateEnd(c.Ack.SSHUntil)
-		s.EndUnknown = m.Doubt
+		s.EndUnknown = m.Uncertainty
 		s.Fresh = c.Ack.Fresh && now.Before(c.Ack.LeaseUntil)
 	}
 	return s

@@ -96,12 +96,12 @@ func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req
 	call := func(by rpc.Stamp) error {
 		return c.client.Call(rpc.WithStamp(ctx, by), to, m, "", req, resp)
 	}
-	err := byNewest(c.stamp, call)
-	if l := c.office.holder(); cluster.CodeOf(err) == cluster.CodeMapStale && l != nil {
+	err := byNewest(c.makeStamp, call)
+	if l := c.leadership.holder(); cluster.CodeOf(err) == cluster.CodeMapStale && l != nil {
 		if err := l.Beacon(ctx); err != nil {
 			return err
 		}
-		err = byNewest(c.stamp, call)
+		err = byNewest(c.makeStamp, call)
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (c calls) KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyR
 	if err := c.checkRelease(ctx, to); err != nil {
 		return reply, err
 	}
-	err := byNewest(c.stamp, func(by rpc.Stamp) error {
+	err := byNewest(c.makeStamp, func(by rpc.Stamp) error {
 		return c.client.Call(rpc.WithStamp(ctx, by), to, rpc.MethodKeyDestroy, "", struct{}{}, &reply)
 	})
 	return reply, err
@@ -168,8 +168,8 @@ func (c calls) SSHProbe(ctx context.Context, node cluster.NodeID, r rpc.SSHProbe
 	return fetchReply[rpc.SSHProbeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHProbe, "", r)
 }
 
-// SSHSettle asks a node to wait until the SSH logins in progress have been accepted or refused.
-func (c calls) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error) {
+// AwaitSSHLogins asks a node to wait until the SSH logins in progress have been accepted or refused.
+func (c calls) AwaitSSHLogins(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error) {
 	return fetchReply[rpc.SSHSettleReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHSettle, "", r)
 }
 
@@ -178,9 +178,9 @@ func (c calls) SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudge
 	return fetchReply[rpc.SSHJudgeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHJudge, "", r)
 }
 
-// GrantsSettle asks a node to wait until its services' credential files match the map, and to report
+// AwaitGrants asks a node to wait until its services' credential files match the map, and to report
 // their state.
-func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+func (c calls) AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	return fetchReply[rpc.GrantsReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodGrantsSettle, "", r)
 }
 
@@ -195,7 +195,7 @@ func (c calls) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysR
 	return fetchReply[rpc.RootKeysReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodRootKeys, "", nil)
 }
 
-func (c calls) stamp() rpc.Stamp {
+func (c calls) makeStamp() rpc.Stamp {
 	return rpc.Stamp{Version: c.keeper.View().At(), Term: c.node.Term()}
 }
 
@@ -249,7 +249,7 @@ func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
 
 // checkRelease returns an error if to is the noded of a member that is too old; see leader.CheckRelease.
 func (c calls) checkRelease(ctx context.Context, to rpc.Target) error {
-	if l := c.office.holder(); l != nil && to.Daemon == rpc.Noded && !to.Node.IsZero() {
+	if l := c.leadership.holder(); l != nil && to.Daemon == rpc.Noded && !to.Node.IsZero() {
 		return l.CheckRelease(ctx, to.Node)
 	}
 	return nil

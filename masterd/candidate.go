@@ -39,7 +39,7 @@ type candidate struct {
 	peers      *peers.Peers
 	keys       *keyserver.Server
 	log        *zap.Logger
-	office     office
+	leadership leadership
 	logEnd     logEndCache
 
 	ring      *seal.Keyring // encrypts the raft log (store) and the snapshots (snaps)

@@ -26,20 +26,20 @@ func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) stall
 	return r.ReadClocks(ctx, master, held.Map, st.HeadMap())
 }
 
-// CheckOffice returns nil if this node is the master, and an error otherwise. Unlike Ready, it may
+// CheckIsMaster returns nil if this node is the master, and an error otherwise. Unlike Ready, it may
 // query other nodes to make the error more precise.
-func (d *Daemon) CheckOffice(ctx context.Context) error {
+func (d *Daemon) CheckIsMaster(ctx context.Context) error {
 	m, err := d.running()
 	if err != nil {
 		return err
 	}
-	return m.checkOffice(ctx)
+	return m.checkIsMaster(ctx)
 }
 
-// checkOffice returns nil if this node is the master. Otherwise it normally returns the error of
+// checkIsMaster returns nil if this node is the master. Otherwise it normally returns the error of
 // m.Ready, which refers the caller to raft's leader. But if clock differences keep every voter from
 // working as master, the error reports these differences instead.
-func (m *candidate) checkOffice(ctx context.Context) error {
+func (m *candidate) checkIsMaster(ctx context.Context) error {
 	if m.Ready() == nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (m *candidate) checkOffice(ctx context.Context) error {
 // checkClocks returns an error if the voters would refuse to sign a change because of clock
 // differences.
 func (m *candidate) checkClocks(ctx context.Context) error {
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		return l.CheckVoterClocks(ctx)
 	}
 	if leader, _, err := consensus.ParseServerID(m.node.Leader()); err == nil {

@@ -23,7 +23,7 @@ import (
 // same raft log again and again.
 type logEndCache struct {
 	mu  sync.Mutex
-	at  consensus.Mark
+	at  consensus.LogPosition
 	end rpc.StateCopyEnd
 }
 

@@ -105,7 +105,7 @@ func storeAndReplay(t *testing.T, history string, hasGrown bool) rpc.StateCopyEn
 		if kind == 'M' {
 			lab.Add(i + 2)
 		} else {
-			lab.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: lab.Record(i + 2)})
+			lab.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: lab.Record(i + 2)})
 		}
 	}
 	changed := lab.Now

@@ -47,8 +47,8 @@ func (d *Daemon) EvictionsChanged() {
 	}
 }
 
-// AuthoritiesChanged implements membershipObserver.
-func (d *Daemon) AuthoritiesChanged() {
+// ClusterCAsChanged implements membershipObserver.
+func (d *Daemon) ClusterCAsChanged() {
 	if m := d.current(); m != nil {
 		m.server.Reintroduce()
 	}
@@ -57,8 +57,8 @@ func (d *Daemon) AuthoritiesChanged() {
 // ViewTaken implements membershipObserver.
 func (d *Daemon) ViewTaken(self *membership) {
 	if self != nil {
-		d.vault.Settle(self.SigningKey())
-		d.recovery.Settle(self.Keeper.View().Map)
+		d.vault.SelectSigningKey(self.SigningKey())
+		d.recovery.Finish(self.Keeper.View().Map)
 	}
 	task.Poke(d.changed)
 }

@@ -284,7 +284,7 @@ func (f *failover) catchUp(ctx context.Context, leader raft.ServerID) error {
 // as master, and can work without the old master.
 func (f *failover) awaitMasterRole(ctx context.Context, self *state.Node) error {
 	err := task.Until(ctx, electionPoll, func() (bool, error) {
-		if f.m.office.holder() != nil {
+		if f.m.leadership.holder() != nil {
 			return f.isIndependent(self), nil
 		}
 		if !f.m.node.Leads() {
@@ -313,7 +313,7 @@ func advisePromotion(n *state.Node) string {
 // handOver transfers leadership from this node to the candidate that ref identifies. If that candidate
 // is not a voter, it is made one first.
 func (f *failover) handOver(ctx context.Context, ref string) error {
-	l := f.m.office.holder()
+	l := f.m.leadership.holder()
 	if l == nil {
 		return cmp.Or(f.m.checkClocks(ctx), f.m.Ready(), errJustElected)
 	}

@@ -21,7 +21,7 @@ func (m *candidate) routes() {
 	m.server.Handle(rpc.MethodHostKeys, m.serveHostKeys)
 	m.server.Handle(rpc.MethodGrants, m.serveGrants)
 	m.server.Handle(rpc.MethodGrantCerts, m.d.activity.trackCalls(m.serveGrantCerts))
-	m.server.Handle(rpc.MethodRestartTurn, m.serveRestartTurn)
+	m.server.Handle(rpc.MethodRestartTurn, m.serveRestartPermit)
 	m.server.Handle(rpc.MethodSign, m.serveSign)
 	m.server.Handle(rpc.MethodRaft, m.peers.ServeRaft)
 	m.server.Handle(rpc.MethodSeen, m.serveSeen)
@@ -45,7 +45,7 @@ func (m *candidate) serveCertificate(ctx context.Context, q *rpc.Request) (any, 
 	}
 
 	reply, err := m.keys.Certificate(ctx, call, req)
-	if call.Ended {
+	if call.Expired {
 		m.d.audit.Write(audit.Event{Act: audit.ExpiredRenewed, Caller: q.Caller(), Op: req.Kind, Target: string(m.node.State().NameOf(call.Node))}.Of(err))
 	}
 	return reply, err
@@ -67,7 +67,7 @@ func callOf(q *rpc.Request) (keyserver.Call, error) {
 		Exporter: exporter,
 		Node:     q.Grant.Node,
 		Pin:      q.Peer().Pin,
-		Ended:    q.Grant.Ended,
+		Expired:  q.Grant.Ended,
 	}, nil
 }
 

@@ -22,7 +22,7 @@ func (m *candidate) State() *state.State { return m.node.State() }
 // from Leader.Now, which also dates the replicated state. Leader.Now ignores a jump of the machine's
 // clock until the voters agree with the new time.
 func (m *candidate) clock() time.Time {
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		return l.Now()
 	}
 	return m.d.cfg.Now()
@@ -35,7 +35,7 @@ func (m *candidate) clock() time.Time {
 // checks only that its clock is at most clocks.MaxAllowance behind the issue time of the newest map.
 func (m *candidate) IsClockAgreed() bool {
 	now := m.d.cfg.Now()
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		return l.IsClockAgreed() && now.Sub(l.Now().Round(0)).Abs() <= clocks.MaxAllowance
 	}
 	v := m.view()
@@ -44,7 +44,7 @@ func (m *candidate) IsClockAgreed() bool {
 
 // Change implements keyserver.Master.
 func (m *candidate) Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error) {
-	l := m.office.holder()
+	l := m.leadership.holder()
 	if l == nil {
 		return state.Result{}, cmp.Or(m.Ready(), errJustElected)
 	}
@@ -68,7 +68,7 @@ func (m *candidate) Added(ctx context.Context, name cluster.Name, request string
 		return err
 	}
 
-	l := m.office.holder()
+	l := m.leadership.holder()
 	n := m.node.State().NodeByName(name)
 	if l != nil && n != nil {
 		// Make the master wait for the new node's answer when it publishes a map. The master may have

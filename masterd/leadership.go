@@ -16,8 +16,8 @@ import (
 	"rolekey/masterd/stall"
 )
 
-// office holds the leader.Leader, which does the master's work, while this node is raft's leader.
-type office struct {
+// leadership holds the leader.Leader, which does the master's work, while this node is raft's leader.
+type leadership struct {
 	mu sync.Mutex
 	l  *leader.Leader
 
@@ -26,17 +26,17 @@ type office struct {
 	refusals int       // retries after the voters refused this node's clock; see maxRefusals
 }
 
-func (o *office) enter(l *leader.Leader) {
+func (o *leadership) enter(l *leader.Leader) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.l = l
 }
 
-func (o *office) leave() { o.enter(nil) }
+func (o *leadership) leave() { o.enter(nil) }
 
 // holder returns the running Leader if this node is the master and ready for requests, and nil
 // otherwise.
-func (o *office) holder() *leader.Leader {
+func (o *leadership) holder() *leader.Leader {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.l == nil || !o.l.Ready() {
@@ -69,7 +69,7 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 
 	number := m.node.Term()
 	done := m.lead(term)
-	defer m.office.leave()
+	defer m.leadership.leave()
 	m.log.Info("leading", zap.Uint64("term", number))
 
 	for {
@@ -83,7 +83,7 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 			return
 		case err := <-done:
 			m.log.Warn("this node no longer leads", zap.Error(err))
-			m.office.leave()
+			m.leadership.leave()
 			if ctx.Err() != nil || !m.node.Leads() {
 				return
 			}
@@ -112,7 +112,7 @@ func (m *candidate) lead(term context.Context) <-chan error {
 		Audit:   m.d.audit,
 		Log:     m.log.Named("leader"),
 	})
-	m.office.enter(l)
+	m.leadership.enter(l)
 
 	done := make(chan error, 1)
 	go func() { done <- task.CatchPanic(func() error { return l.Run(term) }) }()
@@ -137,8 +137,8 @@ const (
 // If there is no such voter, this node stays raft's leader, because an election would not help. handOn
 // sleeps for handOnPause before it returns.
 func (m *candidate) handOn(ctx context.Context, cause error) {
-	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)), nil)
-	m.office.handedOn = time.Now()
+	_ = task.Pause(ctx, time.Until(m.leadership.handedOn.Add(handOnEvery)), nil)
+	m.leadership.handedOn = time.Now()
 
 	s := m.readClocks(ctx, m.self.UUID)
 	giving, cancel := context.WithTimeout(ctx, handOnLimit+2*m.node.Timing().Commit)
@@ -149,7 +149,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	case s.IsBlocked(m.self.UUID):
 		m.log.Warn("no voter can work as master", zap.String("clocks", s.Describe()))
 		m.awaitClocks(ctx)
-		m.office.refusals = 0
+		m.leadership.refusals = 0
 	case s.IsRefused(m.self.UUID):
 		to, _ := s.FindSuccessor()
 		if n := m.node.State().Node(to); n != nil {
@@ -159,10 +159,10 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 				err = m.node.Transfer(giving, id)
 			}
 		}
-	case stall.IsClockRefusal(cause) && m.office.refusals < maxRefusals:
-		m.office.refusals++
+	case stall.IsClockRefusal(cause) && m.leadership.refusals < maxRefusals:
+		m.leadership.refusals++
 	default:
-		m.office.refusals = 0
+		m.leadership.refusals = 0
 		err = m.node.Resign(giving)
 	}
 	if err != nil {
@@ -191,7 +191,7 @@ func (m *candidate) awaitClocks(ctx context.Context) {
 // Ready implements keyserver.Master. It returns nil if this node is the master. Otherwise the error
 // gives the name of raft's leader, if another node leads.
 func (m *candidate) Ready() error {
-	if m.office.holder() != nil {
+	if m.leadership.holder() != nil {
 		return nil
 	}
 
@@ -223,7 +223,7 @@ func (d *Daemon) findLeader() (*leader.Leader, error) {
 		return nil, err
 	}
 
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		return l, nil
 	}
 	if err := m.Ready(); err != nil {

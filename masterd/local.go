@@ -71,7 +71,7 @@ func (d *Daemon) replaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	if err != nil {
 		return nil, err
 	}
-	l := m.office.holder()
+	l := m.leadership.holder()
 	if l == nil {
 		return nil, m.Ready()
 	}

@@ -255,7 +255,7 @@ func (d *Daemon) mayStart() bool {
 
 	ctx := seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}
 	err := d.vault.Open(ctx)
-	d.vault.Settle(d.noded.Node().SigningKey())
+	d.vault.SelectSigningKey(d.noded.Node().SigningKey())
 	if err != nil {
 		d.recordOpenError(self, err)
 		return false

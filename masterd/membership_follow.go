@@ -27,8 +27,8 @@ type membershipObserver interface {
 	candmap.Effects
 	// EvictionsChanged is called when the list returned by membershipFollower.Evicted has changed.
 	EvictionsChanged()
-	// AuthoritiesChanged is called when the CA certificates that the current Node trusts have changed.
-	AuthoritiesChanged()
+	// ClusterCAsChanged is called when the CA certificates that the current Node trusts have changed.
+	ClusterCAsChanged()
 	// ViewTaken is called after each report from noded has been applied. The parameter self is the
 	// current Node, or nil if this machine is not in a cluster.
 	ViewTaken(self *membership)
@@ -168,7 +168,7 @@ func (f *membershipFollower) update(ctx context.Context, v *rpc.LocalViewReply) 
 			return nil, err
 		}
 		if changed {
-			f.Daemon.AuthoritiesChanged()
+			f.Daemon.ClusterCAsChanged()
 		}
 
 		err = self.deliver(ctx, v)

@@ -21,7 +21,7 @@ type idle struct{}
 func (idle) Revoke(context.Context, *candmap.View, *candmap.View) {}
 func (idle) Apply(context.Context, *candmap.View) error           { return nil }
 func (idle) EvictionsChanged()                                    {}
-func (idle) AuthoritiesChanged()                                  {}
+func (idle) ClusterCAsChanged()                                   {}
 func (idle) ViewTaken(*membership)                                {}
 
 func follower() *membershipFollower {

@@ -139,7 +139,7 @@ func (d *Daemon) collect(add monitor.Add) {
 	add(metricVoters, float64(raft.Voters))
 	add(metricLeader, monitor.Bool(raft.Leader))
 
-	l := m.office.holder()
+	l := m.leadership.holder()
 	add(metricMaster, monitor.Bool(l != nil))
 
 	st, err := m.known()

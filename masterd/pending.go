@@ -21,7 +21,7 @@ func (d *Daemon) listPending() []pending.Work {
 		return pending.Report(pending.Masterd, "", err.Error())
 	}
 
-	if l := m.office.holder(); l != nil {
+	if l := m.leadership.holder(); l != nil {
 		return slices.Concat(l.ListPending(), m.listReplicaWork())
 	}
 	if err := m.Ready(); cluster.CodeOf(err) != cluster.CodeNotMaster {

@@ -140,7 +140,7 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 // commitJob commits job to the replicated queue, and returns its ID.
 func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, request string) (int64, error) {
 	result, err := m.Change(ctx, state.KindJobSubmit, job, actor, request)
-	if cluster.CodeOf(err) == cluster.CodeUnavailable && m.office.holder() == nil {
+	if cluster.CodeOf(err) == cluster.CodeUnavailable && m.leadership.holder() == nil {
 		return 0, cmp.Or(m.checkClocks(ctx), err)
 	}
 	if code := cluster.CodeOf(err); code != cluster.CodeNotMaster && code != cluster.CodeNoQuorum {

@@ -30,7 +30,7 @@ func (d *Daemon) bootstrap(_ context.Context, r *rpc.BootstrapRequest) (any, err
 	if d.noded.Node() != nil {
 		return nil, errInCluster
 	}
-	return bootstrap.Found(d.cfg.Paths, d.vault, r)
+	return bootstrap.Run(d.cfg.Paths, d.vault, r)
 }
 
 // refound restores a cluster from a backup on this machine.
@@ -239,7 +239,7 @@ func (d *Daemon) mapForStaleNoded(v *rpc.LocalViewReply) *rpc.MapPull {
 	}
 
 	m := d.current()
-	isMaster := m != nil && m.office.holder() != nil
+	isMaster := m != nil && m.leadership.holder() != nil
 	if held.Map.Hash == v.Map.Hash() && !isMaster {
 		return nil
 	}

@@ -75,7 +75,7 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	if l, err := d.findLeader(); err == nil {
 		return l.ReportServices(ctx, node)
 	}
-	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
+	return calls{m}.AwaitGrants(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
 }
 
 // RefreshRotations implements rapi.Backend.
@@ -87,8 +87,8 @@ func (d *Daemon) RefreshRotations(ctx context.Context) ([]grants.Rotation, error
 	return l.RefreshRotations(ctx), nil
 }
 
-// serveRestartTurn handles a node's request for permission to restart a systemd unit.
-func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, error) {
+// serveRestartPermit handles a node's request for permission to restart a systemd unit.
+func (m *candidate) serveRestartPermit(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.RestartTurnRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, 
 		return nil, err
 	}
 
-	reply, err := l.GiveRestartTurn(ctx, q.Grant.Node, req)
+	reply, err := l.GiveRestartPermit(ctx, q.Grant.Node, req)
 	if cluster.CodeOf(err) == cluster.CodeForbidden {
 		m.auditGrants(q, rpc.MethodRestartTurn, nil, err)
 	}
@@ -113,5 +113,5 @@ func (d *Daemon) ReportUnits(ctx context.Context, node cluster.NodeID, units str
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Units: units})
+	return calls{m}.AwaitGrants(ctx, node, rpc.GrantsSettleRequest{Units: units})
 }

@@ -244,7 +244,7 @@ func (d *Daemon) FindStall() *stall.Report {
 		return nil
 	}
 	report := m.findStall()
-	if l := m.office.holder(); l != nil && report == nil {
+	if l := m.leadership.holder(); l != nil && report == nil {
 		return l.FindParked()
 	}
 	return report

@@ -28,7 +28,7 @@ const briefVacancy = 30 * time.Second
 func (m *candidate) hasMaster() bool {
 	leader, _, err := consensus.ParseServerID(m.node.Leader())
 	if err != nil || leader == m.self.UUID {
-		return m.office.holder() != nil
+		return m.leadership.holder() != nil
 	}
 	return leader == m.node.State().Master || leader == m.keeper.View().Map.Master
 }

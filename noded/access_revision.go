@@ -59,7 +59,7 @@ func (m *member) probeRootKeys(ctx context.Context) {
 
 	// After a panic no probe is recorded, so the master falls back to polling.
 	_ = task.ContainFunc(func() {
-		text := fmt.Appendln(nil, m.ssh.HashRootKeys(ctx), m.accounts.StampFiles(ctx, m.cfg.Paths))
+		text := fmt.Appendln(nil, m.ssh.HashRootKeys(ctx), m.accounts.FingerprintFiles(ctx, m.cfg.Paths))
 		m.keyHealth.changes.noteProbe(cluster.DigestOf(text))
 	})
 }

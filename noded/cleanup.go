@@ -49,7 +49,7 @@ func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.Disabled
 	}
 
 	m.logins.RevokePeople([]sshkeys.Person{refused}, nil)
-	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
+	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.EndAllRevoked(ctx)); err != nil {
 		return []string{"connections with these keys may remain: " + err.Error()}
 	}
 	return nil

@@ -90,7 +90,7 @@ const stalledEffect = "Until then sshd may accept the key, and noded ends each s
 // storeDenials enforces the list of denied people and saves it to disk. It returns a finding for each
 // failure, or a single finding if the work takes longer than diskTimeout.
 func (m *member) storeDenials(ctx context.Context) finding.List {
-	time.AfterFunc(earlySweep, m.logins.Wake)
+	time.AfterFunc(earlyCleanup, m.logins.Wake)
 
 	done := make(chan finding.List, 1)
 	go func() {
@@ -225,7 +225,7 @@ func (m *member) enforceDenials(ctx context.Context) finding.List {
 	}
 	// Rewrite the key files before closing sessions, so that a concurrent login is either refused or
 	// found and closed.
-	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
+	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.EndAllRevoked(ctx)); err != nil {
 		return describeErrors("not-enforced", strings.Split(err.Error(), "\n")...)
 	}
 	return nil

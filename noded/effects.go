@@ -40,9 +40,9 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 	m.revoke(old, next, m.log)
 }
 
-// earlySweep is the delay after which revoked SSH sessions are closed even if authorized_keys has not
+// earlyCleanup is the delay after which revoked SSH sessions are closed even if authorized_keys has not
 // been rewritten yet.
-const earlySweep = 100 * time.Millisecond
+const earlyCleanup = 100 * time.Millisecond
 
 // markRevokedLogins compares two maps to find the nodes and people that have lost SSH access to this
 // node, and schedules the termination of their sessions. A person blocked by "noded deny" is treated as
@@ -53,7 +53,7 @@ func (m *member) markRevokedLogins(old, next *candmap.Map) {
 	before := sshd.ListPeopleOn(old, m.id.Node, now)
 	after := m.denied.Filter(sshd.ListPeopleOn(next, m.id.Node, now))
 	if m.logins.RevokePeople(before, after) || isRevoked {
-		time.AfterFunc(earlySweep, m.logins.Wake)
+		time.AfterFunc(earlyCleanup, m.logins.Wake)
 	}
 }
 
@@ -85,7 +85,7 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		// Write authorized_keys first. Otherwise a revoked key could log in again after its sessions
 		// were ended.
 		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
-		sessionsErr = m.logins.Settle(ctx)
+		sessionsErr = m.logins.EndAllRevoked(ctx)
 		if keysErr == nil && sessionsErr == nil {
 			m.logins.NoteEnforced(next.At())
 		}

@@ -200,7 +200,7 @@ func TestG4SweepDoesNotWaitForTheDisk(t *testing.T) {
 			synctest.Wait()
 
 			m.Revoke(t.Context(), makeView(old), makeView(ct.Map(1)))
-			<-time.After(earlySweep)
+			<-time.After(earlyCleanup)
 			synctest.Wait()
 			if got, want := swept.Load(), lost != "nobody"; got != want {
 				t.Errorf("%s loses access: got a sweep: %t, want %t", lost, got, want)

@@ -24,9 +24,9 @@ const (
 // grantsTime is how long a join waits for the new node's services to receive the files of their grants.
 const grantsTime = 15 * time.Second
 
-// settleTime is the longest that settleGrants waits for grants to be applied before it reports their
+// grantsWaitLimit is the longest that awaitGrants waits for grants to be applied before it reports their
 // state to the master.
-const settleTime = 50 * time.Second
+const grantsWaitLimit = 50 * time.Second
 
 func (m *machine) grantFiles() (*services.Store, error) {
 	return services.OpenStore(services.StoreConfig{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
@@ -42,14 +42,14 @@ func (m *member) prepareGrants() {
 	}
 
 	m.reloads, err = units.Open(units.Config{
-		File:    m.file(unitsFile),
-		Reload:  m.cfg.ReloadUnit,
-		Log:     m.log,
-		Now:     m.cfg.now,
-		Manager: m.cfg.Units,
-		AskTurn: m.askRestartTurn,
-		Place:   m.findPlace,
-		Locate:  files.LocateCurrent,
+		File:      m.file(unitsFile),
+		Reload:    m.cfg.ReloadUnit,
+		Log:       m.log,
+		Now:       m.cfg.now,
+		Manager:   m.cfg.Units,
+		AskPermit: m.askRestartPermit,
+		Place:     m.findPlace,
+		Locate:    files.LocateCurrent,
 	})
 	if err != nil {
 		m.log.Warn("the units to reload are not noted", zap.Error(err))
@@ -92,8 +92,8 @@ func (m *member) wantGrants() services.Want {
 	return w
 }
 
-// askRestartTurn asks the master whether this node may restart a unit.
-func (m *member) askRestartTurn(ctx context.Context, r rpc.RestartTurnRequest) (reply rpc.RestartTurnReply, err error) {
+// askRestartPermit asks the master whether this node may restart a unit.
+func (m *member) askRestartPermit(ctx context.Context, r rpc.RestartTurnRequest) (reply rpc.RestartTurnReply, err error) {
 	master := m.wantGrants().Master
 	if master.IsZero() {
 		return reply, cluster.Errorf(cluster.CodeNotMaster, "no master is known")
@@ -137,9 +137,9 @@ func (r *running) awaitGrants(ctx context.Context) (lacks []string) {
 	return r.grants.Await(ctx)
 }
 
-// settleGrants handles the master's query whether this node's services have the files that the map
-// grants them. It first waits for pending updates, for the requested time but at most settleTime.
-func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) {
+// awaitGrants handles the master's query whether this node's services have the files that the map
+// grants them. It first waits for pending updates, for the requested time but at most grantsWaitLimit.
+func (m *member) awaitGrants(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.GrantsSettleRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
@@ -148,14 +148,14 @@ func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) 
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "wait_ms is negative")
 	}
 
-	wait := settleTime
-	if ms := settleTime.Milliseconds(); req.WaitMS < ms {
+	wait := grantsWaitLimit
+	if ms := grantsWaitLimit.Milliseconds(); req.WaitMS < ms {
 		wait = time.Duration(req.WaitMS) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 
-	report := m.grants.Settle(ctx, req)
+	report := m.grants.AwaitFiles(ctx, req)
 	if req.SendTrust {
 		report.Authorities = m.grants.FindTrust(req.Trust)
 	}

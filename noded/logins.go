@@ -24,7 +24,7 @@ func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
 		RefreshSSHD: m.refreshSSHD,
 		SSHD:        m.describeWatchedSSHD,
-		File:        m.file(sweepFile),
+		File:        m.file(cleanupFile),
 		Step:        m.step,
 		Log:         m.log,
 		Audit:       m.audit,
@@ -86,10 +86,10 @@ func (m *member) describeWatchedSSHD(ctx context.Context) (logins.SSHD, error) {
 	}, nil
 }
 
-// settleSSH handles the master's request to wait until the SSH logins in progress have succeeded or
+// awaitSSHLogins handles the master's request to wait until the SSH logins in progress have succeeded or
 // failed. Those logins may still need old keys, so the master waits for the reply before it withdraws
 // the keys.
-func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
+func (m *member) awaitSSHLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.SSHSettleRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err

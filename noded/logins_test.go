@@ -92,7 +92,7 @@ func TestG4Returned(t *testing.T) {
 	file := first.authorizedKeys()
 	ends := func(why string, do func()) {
 		t.Helper()
-		first.poll("what was revoked before is done", func() bool { return !exists(filepath.Join(first.cfg.Paths.NodeDir(), sweepFile)) })
+		first.poll("what was revoked before is done", func() bool { return !exists(filepath.Join(first.cfg.Paths.NodeDir(), cleanupFile)) })
 		open := sshdtest.Pretend(t, l, "sshd: "+set.Account.Name+"@pts/0", second.addr())
 		first.stop()
 		do()

@@ -18,9 +18,9 @@ import (
 // keyProver proves to the master which default SSH keys (~/.ssh/id_*) root has, by signing a claim with
 // each key. It caches each signature until the key file changes, and does not retain the private keys.
 type keyProver struct {
-	claim  []byte
-	turn   chan struct{}       // lock held while reading files, so that only one call can get stuck on a hung disk
-	proofs map[string]keyProof // cached results, keyed by path
+	claim    []byte
+	readLock chan struct{}       // lock held while reading files, so that only one call can get stuck on a hung disk
+	proofs   map[string]keyProof // cached results, keyed by path
 }
 
 // keyProof is the cached result of signing with one private key file.
@@ -34,7 +34,7 @@ type keyProof struct {
 }
 
 func newKeyProver(id cluster.UUID, node cluster.NodeID) *keyProver {
-	return &keyProver{claim: sshkeys.FormatMachineKeyClaim(id, node), turn: make(chan struct{}, 1), proofs: map[string]keyProof{}}
+	return &keyProver{claim: sshkeys.FormatMachineKeyClaim(id, node), readLock: make(chan struct{}, 1), proofs: map[string]keyProof{}}
 }
 
 // newMachineKeysHandler returns the handler that proves which default keys root and the managed
@@ -74,8 +74,8 @@ func findRootHome(layout paths.Layout) (string, error) {
 func (p *keyProver) proveKeys(ctx context.Context, homes ...string) (rpc.MachineKeysReply, error) {
 	out := rpc.MachineKeysReply{Keys: []rpc.MachineKey{}}
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.readLock <- struct{}{}:
+		defer func() { <-p.readLock }()
 	case <-ctx.Done():
 		return out, ctx.Err()
 	}

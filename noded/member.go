@@ -34,10 +34,10 @@ import (
 
 // Names of the files in the node directory that package paths does not define.
 const (
-	gossipFile = enroll.GossipFile
-	termFile   = "term"
-	sweepFile  = "sweep.json" // unfinished revocation of SSH sessions, saved if closing them failed
-	hostsFile  = "sshd.json"  // sshd's ports at the time when they last matched the roster
+	gossipFile  = enroll.GossipFile
+	termFile    = "term"
+	cleanupFile = "sweep.json" // unfinished revocation of SSH sessions, saved if closing them failed
+	hostsFile   = "sshd.json"  // sshd's ports at the time when they last matched the roster
 	// overruledFile is written if a cluster recovery continued from an older map than this node had.
 	// The file describes the map that the node had.
 	overruledFile = "overruled.json"

@@ -130,7 +130,7 @@ func collectGossip(add monitor.Add, s gossip.Stats) {
 	add(metricNews, float64(s.News))
 	for reason, n := range map[string]uint64{
 		"malformed": s.Malformed, "unproven": s.Unproven, "forked": s.Forked, "no_map": s.NoMap, "old": s.Old, "unread": s.Dropped,
-		"rumour": s.Rumours, "too_large": s.TooLarge, "stranger": s.Strangers, "stream": s.Streams, "packet": s.Packets, "refused": s.Refused,
+		"rumour": s.Unverified, "too_large": s.TooLarge, "stranger": s.Strangers, "stream": s.Streams, "packet": s.Packets, "refused": s.Refused,
 	} {
 		add(metricDropped, float64(n), reason)
 	}

@@ -34,9 +34,9 @@ type Daemon struct {
 	audit *audit.Log
 	entry *enroll.Installer
 
-	// turn is a lock that allows only one change of this machine's cluster membership at a time, such
+	// membershipLock is a lock that allows only one change of this machine's cluster membership at a time, such
 	// as an init, join or leave.
-	turn chan struct{}
+	membershipLock chan struct{}
 
 	mu      sync.Mutex
 	member  *running  // nil if the machine is not in a cluster or the member has not started
@@ -66,7 +66,7 @@ func New(cfg Config) (*Daemon, error) {
 		cfg.Log = zap.NewNop()
 	}
 	cfg.setDefaultDependencies()
-	d := &Daemon{machine: newMachine(&cfg), turn: make(chan struct{}, 1), starting: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	d := &Daemon{machine: newMachine(&cfg), membershipLock: make(chan struct{}, 1), starting: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.NodedAudit(), Daemon: "noded", Now: cfg.now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
 	d.entry = d.newInstaller()
@@ -271,7 +271,7 @@ func (d *Daemon) begin(phase string) (end func(), err error) {
 	}
 
 	select {
-	case d.turn <- struct{}{}:
+	case d.membershipLock <- struct{}{}:
 	default:
 		return nil, cluster.Errorf(cluster.CodeBusy, "another init, join, leave or trust is under way on this node")
 	}
@@ -280,7 +280,7 @@ func (d *Daemon) begin(phase string) (end func(), err error) {
 	if phase != "" {
 		d.sshd.Forget() // drop cached settings, so that the node joins with sshd's current host keys
 	}
-	return func() { d.setPhase(""); <-d.turn }, nil
+	return func() { d.setPhase(""); <-d.membershipLock }, nil
 }
 
 func (d *Daemon) setPhase(phase string) {

@@ -36,7 +36,7 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	}
 
 	reply := rpc.RecoverReply{Cluster: m.id.Cluster, Node: m.name(), Problems: []string{}}
-	reply.Nodes = m.feed.Survey(ctx)
+	reply.Nodes = m.feed.Scan(ctx)
 	held := m.keeper.View()
 	if err := m.mayRecover(before, held, reply.Nodes); err != nil {
 		return nil, err

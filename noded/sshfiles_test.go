@@ -236,7 +236,7 @@ func (h *host) sparesLaterLogins(other *host) {
 	}
 	time.Sleep(20 * time.Millisecond) // why-sleep: the kernel tells starts in hundredths of a second
 	open := sshdtest.Pretend(h.t, l, "sshd: "+set.Account.Name+"@pts/0", other.addr())
-	if err := h.member().logins.Settle(h.t.Context()); err != nil {
+	if err := h.member().logins.EndAllRevoked(h.t.Context()); err != nil {
 		h.t.Error(err)
 	}
 	if !open.Alive() {

@@ -136,10 +136,10 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 	m := ct.Map(1)
 	ct.SetPeople(m, bob)
 	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
-	sweeps := 0
+	cleanups := 0
 	sessions := logins.New(logins.Config{
 		SSHD: func(context.Context) (logins.SSHD, error) { return logins.SSHD{Account: "nobody here"}, nil },
-		File: filepath.Join(t.TempDir(), "sweep"), Step: func(string) error { sweeps++; return nil }, Log: zap.NewNop(),
+		File: filepath.Join(t.TempDir(), "sweep"), Step: func(string) error { cleanups++; return nil }, Log: zap.NewNop(),
 	})
 	u := sshfiles.NewReconciler(sshfiles.ReconcilerConfig{
 		Files:    newSSHFiles(t, paths.Layout{Root: t.TempDir()}, clock),
@@ -150,7 +150,7 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 	if err := u.Authorize(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := sessions.Settle(t.Context()); err != nil || sweeps == 0 {
+	if err := sessions.EndAllRevoked(t.Context()); err != nil || cleanups == 0 {
 		t.Errorf("nobody looks for bob's sessions: %v", err)
 	}
 }

@@ -49,7 +49,7 @@ func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byt
 
 	tmpl := &x509.Certificate{
 		SerialNumber:          newSerial(),
-		Subject:               unit(subject(name), authorityUnit),
+		Subject:               unit(subject(name), clusterCAUnit),
 		URIs:                  []*url.URL{uuidURI(id)},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              extendExpiry(now.Add(LifetimeCA), previous),
@@ -140,7 +140,7 @@ func subject(name cluster.Name) pkix.Name {
 // subject, even if the node and the cluster have the same name. If the two subjects were equal, OpenSSL
 // would treat the node's certificate as self-signed.
 const (
-	authorityUnit = "Cluster CA"
+	clusterCAUnit = "Cluster CA"
 	rapiUnit      = "Remote API"
 )
 

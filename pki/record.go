@@ -40,7 +40,7 @@ type Record struct {
 	Actor     string            `json:"actor"`          // who requested the join token
 
 	// Wishes holds the administrator's settings for the new node. It requires feature level 2.
-	Wishes
+	NodeOptions
 
 	// Remote is true if the join token was requested over the remote API. It is recorded from feature
 	// level 5 on.
@@ -54,10 +54,10 @@ type Record struct {
 	Person string `json:"person,omitempty"`
 }
 
-// Wishes holds the optional settings that the administrator chose for a new node when creating the
+// NodeOptions holds the optional settings that the administrator chose for a new node when creating the
 // node's join token. A field that is set overrides the value that the node reports. For an unset field,
 // the node's own value applies.
-type Wishes struct {
+type NodeOptions struct {
 	Secondary     netip.Addr `json:"secondary,omitzero"` // the node's secondary IP address
 	SSHPort       uint16     `json:"ssh_port,omitempty"`
 	MasterCapable *bool      `json:"master_capable,omitempty"`
@@ -65,12 +65,12 @@ type Wishes struct {
 }
 
 // Any reports whether any field of w is set.
-func (w Wishes) Any() bool { return w != Wishes{} }
+func (w NodeOptions) Any() bool { return w != NodeOptions{} }
 
 // Apply merges w into the addresses and ports that a joining node reported, and returns the result. If
 // set, w.Secondary is inserted as the second address unless it is already listed, and w.SSHPort
 // replaces the SSH port.
-func (w Wishes) Apply(addrs []netip.Addr, ports cluster.Ports) ([]netip.Addr, cluster.Ports) {
+func (w NodeOptions) Apply(addrs []netip.Addr, ports cluster.Ports) ([]netip.Addr, cluster.Ports) {
 	if w.Secondary.IsValid() && !slices.Contains(addrs, w.Secondary) && len(addrs) > 0 {
 		addrs = slices.Insert(slices.Clone(addrs), 1, w.Secondary)
 	}
@@ -88,7 +88,7 @@ type RecordSpec struct {
 	TTL       time.Duration  // lifetime of the token; zero means DefaultTTL
 	Actor     string
 	Tags      []string // tags for the new node, sorted
-	Wishes
+	NodeOptions
 }
 
 // NewRecord creates the record for a new join token, in state RecordOpen. It also returns the secret
@@ -105,17 +105,17 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 
 	created := now.UTC().Truncate(time.Second)
 	r := Record{
-		ID:        cluster.NewUUID(),
-		Name:      spec.Name,
-		Addresses: slices.Clone(spec.Addresses),
-		PublicKey: pub,
-		Created:   created,
-		Expires:   created.Add(ttl),
-		State:     RecordOpen,
-		Node:      spec.Node,
-		Actor:     spec.Actor,
-		Wishes:    spec.Wishes,
-		Tags:      slices.Clone(spec.Tags),
+		ID:          cluster.NewUUID(),
+		Name:        spec.Name,
+		Addresses:   slices.Clone(spec.Addresses),
+		PublicKey:   pub,
+		Created:     created,
+		Expires:     created.Add(ttl),
+		State:       RecordOpen,
+		Node:        spec.Node,
+		Actor:       spec.Actor,
+		NodeOptions: spec.NodeOptions,
+		Tags:        slices.Clone(spec.Tags),
 	}
 	if r.Node.IsZero() {
 		r.Node = cluster.NewUUID()

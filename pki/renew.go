@@ -34,8 +34,8 @@ func RenewAt(notBefore, notAfter time.Time, seed cluster.Digest) time.Time {
 // RenewAt returns when this certificate is to be renewed.
 func (id Identity) RenewAt() time.Time { return RenewAt(id.NotBefore, id.NotAfter, id.Digest) }
 
-// Ended reports whether the certificate has expired at time now.
-func (id Identity) Ended(now time.Time) bool { return now.After(id.NotAfter) }
+// Expired reports whether the certificate has expired at time now.
+func (id Identity) Expired(now time.Time) bool { return now.After(id.NotAfter) }
 
 // Expired reports whether the DER certificate has expired at time now. It returns false if der is not a
 // well-formed certificate of a node or master candidate.
@@ -45,7 +45,7 @@ func Expired(der []byte, now time.Time) bool {
 		return false
 	}
 	id, err := Identify(cert)
-	return err == nil && id.Ended(now)
+	return err == nil && id.Expired(now)
 }
 
 // Lapsed reports whether the certificate expired more than Grace ago, so that the node cannot use it to

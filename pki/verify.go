@@ -98,7 +98,7 @@ func VerifyChain(roots *Roots, certs []*x509.Certificate, kind Kind, now time.Ti
 // servers that have several kinds of clients.
 func VerifyAny(roots *Roots, certs []*x509.Certificate, now time.Time, allowed ...Kind) (Identity, error) {
 	id, err := VerifyPast(roots, certs, now, allowed...)
-	if err == nil && id.Ended(now) {
+	if err == nil && id.Expired(now) {
 		err = x509.CertificateInvalidError{Cert: certs[0], Reason: x509.Expired, Detail: "it expired " + id.NotAfter.UTC().Format(time.RFC3339)}
 		return Identity{}, fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeNoCertificate, "verify certificate of node %s", id.Node), err)
 	}
@@ -121,7 +121,7 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 	}
 
 	at := now
-	if id.Ended(now) {
+	if id.Expired(now) {
 		at = id.NotAfter
 	}
 	_, err = dropStartDate(certs[0]).Verify(x509.VerifyOptions{

@@ -26,14 +26,14 @@ type AdmissionConn struct {
 func (c *Client) DialAdmission(ctx context.Context, to netip.AddrPort, expect func(tls.ConnectionState) error) (*AdmissionConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.DialTimeout)
 	defer cancel()
-	a, err := c.dialAdmission(ctx, to, expect)
+	a, err := c.dialForJoin(ctx, to, expect)
 	if err != nil {
 		return nil, wrapCallError(to.String(), fmt.Errorf("connect to %s: %w", to, err))
 	}
 	return a, nil
 }
 
-func (c *Client) dialAdmission(ctx context.Context, to netip.AddrPort, expect func(tls.ConnectionState) error) (*AdmissionConn, error) {
+func (c *Client) dialForJoin(ctx context.Context, to netip.AddrPort, expect func(tls.ConnectionState) error) (*AdmissionConn, error) {
 	own, err := c.certificate()
 	if err != nil {
 		return nil, err

@@ -101,28 +101,28 @@ func TestDeliveryNeedsLittleMemory(t *testing.T) {
 // cannot keep others from theirs.
 func TestLargeBodiesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns()
+		turns := newBodyQueue()
 		peer := func(n byte) slotKey { return slotKey{TierOpen, [16]byte{n}} }
-		end, err := turns.awaitTurn(t.Context(), peer(1))
+		end, err := turns.acquireReadLock(t.Context(), peer(1))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := turns.awaitTurn(t.Context(), peer(1)); !errors.Is(err, errManyCalls) {
+		if _, err := turns.acquireReadLock(t.Context(), peer(1)); !errors.Is(err, errManyCalls) {
 			t.Errorf("a second one of the same peer: %v", err)
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := turns.awaitTurn(short, peer(2)); !errors.Is(err, errManyCalls) {
+		if _, err := turns.acquireReadLock(short, peer(2)); !errors.Is(err, errManyCalls) {
 			t.Errorf("another one, without patience: %v", err)
 		}
 		time.AfterFunc(largeTime, end)
-		next, err := turns.awaitTurn(t.Context(), peer(2))
+		next, err := turns.acquireReadLock(t.Context(), peer(2))
 		if err != nil {
 			t.Fatal(err)
 		}
 		next()
 		next()
-		if len(turns.here) != 0 || len(turns.turn) != 0 {
+		if len(turns.here) != 0 || len(turns.readLock) != 0 {
 			t.Errorf("left over: %+v", turns)
 		}
 	})

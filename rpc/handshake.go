@@ -99,5 +99,5 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 // identity certificate that can still be renewed.
 func (s *Server) isCountedByNode(p *Peer) bool {
 	now := s.cfg.Now()
-	return p.HasCert && (!p.Identity.Ended(now) || (p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now)))
+	return p.HasCert && (!p.Identity.Expired(now) || (p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now)))
 }

@@ -17,21 +17,23 @@ const (
 	largeTime = 2 * time.Second // timeout for the rest of the body, once the wait is over
 )
 
-// turns is a queue that lets the server read only one large request body at a time. Each peer may have
+// bodyQueue is a queue that lets the server read only one large request body at a time. Each peer may have
 // at most one call in the queue.
-type turns struct {
-	turn chan struct{}
+type bodyQueue struct {
+	readLock chan struct{}
 
 	mu   sync.Mutex
 	here map[slotKey]bool // peers whose body is being read or is waiting to be read
 }
 
-func newTurns() *turns { return &turns{turn: make(chan struct{}, 1), here: map[slotKey]bool{}} }
+func newBodyQueue() *bodyQueue {
+	return &bodyQueue{readLock: make(chan struct{}, 1), here: map[slotKey]bool{}}
+}
 
-// awaitTurn waits until a large request body from the given peer may be read. It fails if that peer
+// acquireReadLock waits until a large request body from the given peer may be read. It fails if that peer
 // already has a call in the queue, or if ctx is done. The returned function lets the next peer proceed,
 // and may be called more than once.
-func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err error) {
+func (t *bodyQueue) acquireReadLock(ctx context.Context, key slotKey) (end func(), err error) {
 	t.mu.Lock()
 	if t.here[key] {
 		t.mu.Unlock()
@@ -46,8 +48,8 @@ func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err err
 		delete(t.here, key)
 	}
 	select {
-	case t.turn <- struct{}{}:
-		return sync.OnceFunc(func() { <-t.turn; leave() }), nil
+	case t.readLock <- struct{}{}:
+		return sync.OnceFunc(func() { <-t.readLock; leave() }), nil
 	case <-ctx.Done():
 		leave()
 		return nil, errManyCalls
@@ -68,7 +70,7 @@ type queuedBody struct {
 // Read implements io.Reader.
 func (b *queuedBody) Read(p []byte) (int, error) {
 	if b.free == 0 && b.end == nil && b.err == nil {
-		b.err = b.awaitTurn()
+		b.err = b.acquireReadLock()
 	}
 	if b.err != nil {
 		return 0, b.err
@@ -84,10 +86,10 @@ func (b *queuedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *queuedBody) awaitTurn() error {
+func (b *queuedBody) acquireReadLock() error {
 	ctx, cancel := context.WithTimeout(b.q.HTTP.Context(), quickCall)
 	defer cancel()
-	end, err := b.q.srv.turns.awaitTurn(ctx, b.key)
+	end, err := b.q.srv.bodyQueue.acquireReadLock(ctx, b.key)
 	if err != nil {
 		return err
 	}
@@ -96,8 +98,8 @@ func (b *queuedBody) awaitTurn() error {
 	return nil
 }
 
-// endTurn lets the next large request body be read, if this body was holding up the queue.
-func (b *queuedBody) endTurn() {
+// releaseReadLock lets the next large request body be read, if this body was holding up the queue.
+func (b *queuedBody) releaseReadLock() {
 	if b.end != nil {
 		b.end()
 	}

@@ -44,13 +44,13 @@ func TestLargeBodyReturnsItsTurn(t *testing.T) {
 		held := -1
 		handle := func(_ context.Context, q *Request) (any, error) {
 			wantCode(t, name, c.read(q), c.code)
-			held = len(srv.turns.turn)
+			held = len(srv.bodyQueue.readLock)
 			return nil, nil
 		}
 
 		q := srv.newLargeRequest(5, "{}"+strings.Repeat(" ", c.size-2))
 		srv.serve(q.method, handle, httptest.NewRecorder(), q.HTTP)
-		if left := len(srv.turns.turn); held != c.held || left != 0 {
+		if left := len(srv.bodyQueue.readLock); held != c.held || left != 0 {
 			t.Errorf("%s: got %d turns in the handler and %d after it, want %d and 0", name, held, left, c.held)
 		}
 		wantNoSlots(t, srv)
@@ -64,7 +64,7 @@ func TestLargeBodyCountsForItsPeer(t *testing.T) {
 	grant := srv.classify(srv.cfg.View(), first.conn)
 	key, _ := srv.slots.acquireSlot(first.conn, &grant)
 	srv.slots.releaseSlot(key)
-	srv.turns.here[key] = true
+	srv.bodyQueue.here[key] = true
 
 	for n, want := range map[int]cluster.Code{5: cluster.CodeBusy, 6: ""} {
 		got := cluster.Code("not handled")

@@ -220,7 +220,7 @@ func (p *peer) checkServer(l *link, view *candmap.View) error {
 // the node up to date, or fetch documents that are authenticated by a signature or hash.
 func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 	id := &l.server.Identity
-	if !id.Ended(now) || (daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended)) {
+	if !id.Expired(now) || (daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended)) {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's certificate expired on %s", id.NotAfter.UTC().Format(time.RFC3339)).

@@ -75,7 +75,7 @@ func (q *Request) Peer() Peer { return q.conn.peer }
 func (q *Request) Decode(v any) error {
 	err := decodeBody(q.HTTP, v)
 	if q.patient != nil {
-		q.patient.endTurn()
+		q.patient.releaseReadLock()
 	}
 	if err != nil {
 		return err
@@ -273,7 +273,7 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 	}
 
 	if q.patient != nil {
-		defer q.patient.endTurn()
+		defer q.patient.releaseReadLock()
 	}
 
 	ctx, cancel := context.WithCancelCause(ctx)

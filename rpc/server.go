@@ -83,15 +83,15 @@ func Listen(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 // (Effect). When a newer map changes a peer's rights, Revoke closes that peer's connections. revoke.go
 // explains why Revoke misses no call.
 type Server struct {
-	cfg     ServerConfig
-	limits  Limits
-	log     *zap.Logger
-	router  *mux.Router
-	conns   *registry
-	slots   *slots
-	turns   *turns
-	auditor *auditor
-	terms   sync.RWMutex // read-locked while Effect makes a change; write-locked to store a newer Stamp
+	cfg       ServerConfig
+	limits    Limits
+	log       *zap.Logger
+	router    *mux.Router
+	conns     *registry
+	slots     *slots
+	bodyQueue *bodyQueue
+	auditor   *auditor
+	terms     sync.RWMutex // read-locked while Effect makes a change; write-locked to store a newer Stamp
 
 	shortened    chan struct{} // wakes enforceDeadlines when a deadline has been moved earlier
 	shortestCall time.Duration // the shortest timeout of any registered method; constant once Run starts
@@ -119,7 +119,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	s.conns = newRegistry(&s.limits)
 	s.slots = newSlots(&s.limits)
 	s.auditor = newAuditor()
-	s.turns = newTurns()
+	s.bodyQueue = newBodyQueue()
 	s.shortened = make(chan struct{}, 1)
 
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)

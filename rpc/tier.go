@@ -38,7 +38,7 @@ type Grant struct {
 // immediately.
 func (g *Grant) applyExpiry(id *pki.Identity, now time.Time) {
 	switch {
-	case g.Tier == TierOpen || !id.Ended(now):
+	case g.Tier == TierOpen || !id.Expired(now):
 	case g.Tier > TierMember:
 		*g = Grant{Lack: cluster.CodeNoCertificate, expiryErr: errExpired}
 	case id.Lapsed(now):

@@ -17,7 +17,7 @@ import (
 func (c Config) ListPersonFaults(a Account, v Visitor) fault.List {
 	list := slices.Concat(c.ListPersonKeyFaults(v.Keys...), c.listAccountFaults(a), c.accountRefusals(a, v))
 	if v.Groups == nil {
-		list = append(list, c.doubtGroups(a)...)
+		list = append(list, c.makeGroupFaults(a)...)
 	}
 	return list
 }
@@ -46,28 +46,28 @@ func (c Config) ListPersonKeyFaults(keys ...cluster.SSHKey) fault.List {
 func (c Config) ListShellFaults(a Account, v Visitor) fault.List {
 	list := append(c.ListPersonFaults(a, v), c.listSessionFaults()...)
 	if dir := c.readValue("ChrootDirectory"); dir != "" && dir != "none" {
-		list = append(list, c.doubtSetting(a, "ChrootDirectory"))
+		list = append(list, c.makeSettingFault(a, "ChrootDirectory"))
 	}
 	return list
 }
 
-// doubtSetting returns a fault which says that the named setting may keep account a from logging in.
-func (c Config) doubtSetting(a Account, name string) fault.Fault {
+// makeSettingFault returns a fault which says that the named setting may keep account a from logging in.
+func (c Config) makeSettingFault(a Account, name string) fault.Fault {
 	f := c.blameSetting("sshd may not let "+a.Name+" log in", name, strings.Join(c.listSettingValues(name), " "))
 	f.Code = readiness.MayRefuse
 	return f
 }
 
-// doubtGroups returns a fault for DenyGroups and for AllowGroups if they are set. It is for an account
+// makeGroupFaults returns a fault for DenyGroups and for AllowGroups if they are set. It is for an account
 // whose groups are not known.
-func (c Config) doubtGroups(a Account) (list fault.List) {
+func (c Config) makeGroupFaults(a Account) (list fault.List) {
 	for _, name := range []string{"DenyGroups", "AllowGroups"} {
 		if len(c.listSettingValues(name)) > 0 {
-			list = append(list, c.doubtSetting(a, name))
+			list = append(list, c.makeSettingFault(a, name))
 		}
 	}
 	return list
 }
 
 // ChecksGroups reports whether sshd has AllowGroups or DenyGroups, so that an account's groups matter.
-func (c Config) ChecksGroups() bool { return len(c.doubtGroups(Account{})) > 0 }
+func (c Config) ChecksGroups() bool { return len(c.makeGroupFaults(Account{})) > 0 }

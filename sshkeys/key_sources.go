@@ -36,9 +36,9 @@ func (c Config) findNamesWithBlanks(a Account) (paths []string) {
 	return paths
 }
 
-// FindAuthorityFile returns the absolute path of sshd's TrustedUserCAKeys file, or "" if none is
+// FindUserCAFile returns the absolute path of sshd's TrustedUserCAKeys file, or "" if none is
 // configured.
-func (c Config) FindAuthorityFile() string {
+func (c Config) FindUserCAFile() string {
 	if path := c.readValue("TrustedUserCAKeys"); !slices.Contains([]string{"", "none"}, strings.ToLower(path)) {
 		return filepath.Join("/", path) // sshd resolves relative paths against "/", its working directory
 	}

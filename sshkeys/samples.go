@@ -20,9 +20,9 @@ type Sample struct {
 
 // Scope is a set of logins to one account.
 type Scope struct {
-	User string
-	From []netip.Prefix   // the clients' networks; empty means any address
-	Ends []netip.AddrPort // where sshd listens; an unspecified address stands for any address
+	User      string
+	From      []netip.Prefix   // the clients' networks; empty means any address
+	Endpoints []netip.AddrPort // where sshd listens; an unspecified address stands for any address
 }
 
 // ErrNotCovered means that sshd may treat some logins unlike all samples, so that the samples prove
@@ -68,7 +68,7 @@ func (c Config) listUserHosts(user string) (hostLists []string) {
 func (c Config) askAboutLogins(scope Scope, hostLists []string, ask func(Login) (Config, error)) (samples []Sample, err error) {
 	choose := sync.OnceValues(func() ([]Login, error) { return c.chooseLogins(scope, hostLists) })
 	if c.from.chosen != nil {
-		cached, _ := c.from.chosen.LoadOrStore(fmt.Sprintf("%v %v %q", scope.From, scope.Ends, hostLists), choose)
+		cached, _ := c.from.chosen.LoadOrStore(fmt.Sprintf("%v %v %q", scope.From, scope.Endpoints, hostLists), choose)
 		choose = cached.(func() ([]Login, error))
 	}
 
@@ -88,7 +88,7 @@ func (c Config) askAboutLogins(scope Scope, hostLists []string, ask func(Login) 
 // parts of AllowUsers and DenyUsers distinguish. An error wraps ErrNotCovered.
 func (c Config) chooseLogins(scope Scope, hostLists []string) (logins []Login, err error) {
 	clients, clientsErr := c.chooseClients(scope.From, hostLists)
-	ends, endsErr := c.chooseEnds(scope.Ends)
+	ends, endsErr := c.chooseEndpoints(scope.Endpoints)
 	for _, from := range clients {
 		for _, to := range ends {
 			logins = append(logins, Login{From: from.addr, Host: from.name, To: to.Addr(), Port: to.Port()})
@@ -155,10 +155,10 @@ func (c Config) chooseClients(networks []netip.Prefix, hostLists []string) (clie
 	return clients, all.explainGap(isComplete)
 }
 
-// chooseEnds returns a server address and port for each case that the Match lines distinguish. An
+// chooseEndpoints returns a server address and port for each case that the Match lines distinguish. An
 // unspecified address in listening stands for any address, not only for the machine's present ones,
 // because an address such as the cluster's can move to the machine.
-func (c Config) chooseEnds(listening []netip.AddrPort) (ends []netip.AddrPort, err error) {
+func (c Config) chooseEndpoints(listening []netip.AddrPort) (ends []netip.AddrPort, err error) {
 	local := parsePatterns(c.listCriteria("localaddress"))
 	anyAddress, isComplete := findAddresses(nil, local.networks, local.globs)
 

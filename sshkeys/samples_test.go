@@ -26,7 +26,7 @@ func parseWithMatch(settings string, conditions ...string) Config {
 }
 
 func sampleAnyLogin(c Config) ([]Sample, error) {
-	scope := Scope{User: "root", Ends: []netip.AddrPort{netip.MustParseAddrPort("[::]:22")}}
+	scope := Scope{User: "root", Endpoints: []netip.AddrPort{netip.MustParseAddrPort("[::]:22")}}
 	return c.SampleLogins(scope, func(Login) (Config, error) { return c, nil })
 }
 

@@ -9,15 +9,15 @@ import (
 // Margin is the safety margin that the master adds to an expiry time, because a node enforces the
 // expiry by its own clock, which may be behind. The zero value assumes that the clocks are equal.
 type Margin struct {
-	Allowance time.Duration
-	Lag       time.Duration // how far the enforcing clock may be behind, in addition to Allowance
-	Doubt     string        // the reason why no expiry time can be promised; empty if one can
+	Allowance   time.Duration
+	Lag         time.Duration // how far the enforcing clock may be behind, in addition to Allowance
+	Uncertainty string        // the reason why no expiry time can be promised; empty if one can
 }
 
 // StateEnd returns the expiry time to show to users, which is expiry plus the allowed clock difference.
 // It returns the zero time if expiry is zero or m.Doubt is set.
 func (m Margin) StateEnd(expiry time.Time) time.Time {
-	if expiry.IsZero() || m.Doubt != "" {
+	if expiry.IsZero() || m.Uncertainty != "" {
 		return time.Time{}
 	}
 	return expiry.Add(m.Allowance)
@@ -55,10 +55,10 @@ func MakeMargins(others []Reading, allowance time.Duration) Margins {
 	if c := Compare(all, allowance); c.IsWrong(own.Node) {
 		m.Lead = max(c.Common.Offset, 0)
 		m.Common.Lag = max(-c.Common.Offset, 0)
-		m.Common.Doubt = "the master's clock is " + FormatOffset(-c.Common.Offset) + " most others"
+		m.Common.Uncertainty = "the master's clock is " + FormatOffset(-c.Common.Offset) + " most others"
 	} else {
 		m.Common.Lag = -c.Readings[0].Offset
-		m.Common.Doubt = "the clocks differ, and no majority agrees with the master's"
+		m.Common.Uncertainty = "the clocks differ, and no majority agrees with the master's"
 	}
 	return m
 }
@@ -71,8 +71,8 @@ func (m Margins) AddReading(node cluster.NodeID, r Reading) {
 	}
 	own := m.Common
 	own.Lag = max(own.Lag, r.Error-r.Offset)
-	if own.Doubt == "" {
-		own.Doubt = "the node's clock was " + FormatOffset(r.Offset) + " the master's at its last answer"
+	if own.Uncertainty == "" {
+		own.Uncertainty = "the node's clock was " + FormatOffset(r.Offset) + " the master's at its last answer"
 	}
 	m.behind[node] = own
 }

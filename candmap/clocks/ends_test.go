@@ -10,9 +10,9 @@ import (
 
 func TestMargins(t *testing.T) {
 	for name, c := range map[string]struct {
-		offsets []int // the first is that of the node
-		doubt   string
-		passes  time.Duration // seconds after the expiry
+		offsets     []int // the first is that of the node
+		uncertainty string
+		passes      time.Duration // seconds after the expiry
 	}{
 		"within the allowance": {[]int{-30, 0}, "", 30},
 		"node ahead":           {[]int{900, 0}, "", 30},
@@ -29,10 +29,10 @@ func TestMargins(t *testing.T) {
 		if m.HasPassed(noon, end.Add(-time.Second)) || !m.HasPassed(noon, end) {
 			t.Errorf("%s: %+v does not pass at %s", name, m, end)
 		}
-		if c.doubt != "" {
+		if c.uncertainty != "" {
 			end = time.Time{}
 		}
-		if !m.StateEnd(noon).Equal(end) || !strings.Contains(m.Doubt, c.doubt) {
+		if !m.StateEnd(noon).Equal(end) || !strings.Contains(m.Uncertainty, c.uncertainty) {
 			t.Errorf("%s: %+v states %s", name, m, m.StateEnd(noon))
 		}
 	}

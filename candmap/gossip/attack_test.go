@@ -94,7 +94,7 @@ func TestG3BeaconOfOneVoterChangesNothing(t *testing.T) {
 		forged.Version, forged.Previous, forged.Roster = 9, ct.Pin("map", 8), fl.m.Roster
 		fl.startForger(6, forged, ct.Beacon(forged, ct.Epoch0.Add(time.Hour), 3), 3)
 		fl.until("the forgery was counted by all", 10*time.Minute, func() bool {
-			return all(honest, func(p *peer) bool { return p.Stats().Rumours > 0 })
+			return all(honest, func(p *peer) bool { return p.Stats().Unverified > 0 })
 		})
 		fl.unmoved(env, honest)
 	})

@@ -54,11 +54,11 @@ type Config struct {
 	// and no other message is processed during a call, so OnNews should return quickly. It may be nil.
 	OnNews func(env candmap.Envelope)
 
-	// OnRumour is called for each announcement that refers to a newer map but is not signed by the
+	// OnUnverified is called for each announcement that refers to a newer map but is not signed by the
 	// voters of the current map. Either the voters have changed and this node lacks the maps in
 	// between, or somebody with the gossip key has forged the announcement. Because forgery is
-	// possible, any reaction must be rate-limited. OnRumour should return quickly, and may be nil.
-	OnRumour func(at cluster.Version)
+	// possible, any reaction must be rate-limited. OnUnverified should return quickly, and may be nil.
+	OnUnverified func(at cluster.Version)
 
 	// OnUnknownKey is called for each message that none of this node's keys can decrypt. Anybody can
 	// send such a message, from any address. Calls may be concurrent and must not block. It may be nil.
@@ -92,8 +92,8 @@ func (c *Config) fill() {
 	if c.OnNews == nil {
 		c.OnNews = func(candmap.Envelope) {}
 	}
-	if c.OnRumour == nil {
-		c.OnRumour = func(cluster.Version) {}
+	if c.OnUnverified == nil {
+		c.OnUnverified = func(cluster.Version) {}
 	}
 	if c.Log == nil {
 		c.Log = zap.NewNop()

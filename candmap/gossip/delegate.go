@@ -65,7 +65,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 		return nil
 	}
 	if mayBeListedLater(n, v) {
-		d.g.count.rumours.Add(1)
+		d.g.count.unverified.Add(1)
 		return fmt.Errorf("%w; %w", err, errRosterBehind)
 	}
 	d.g.count.strangers.Add(1)

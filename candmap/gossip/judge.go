@@ -84,7 +84,7 @@ func (g *Gossip) processMessage(msg []byte) (checked bool) {
 // handleUnverified handles an announcement that lacks the signatures of a majority of m's voters, and is
 // therefore neither accepted nor passed on. An announcement for another version of this cluster's map
 // may have been signed by different voters, so it is not counted as suspicious. If that version is
-// newer than m, OnRumour is called.
+// newer than m, OnUnverified is called.
 func (g *Gossip) handleUnverified(env candmap.Envelope, m *candmap.Verified) {
 	b, err := candmap.DecodeBeacon(env.Payload)
 	switch {
@@ -93,8 +93,8 @@ func (g *Gossip) handleUnverified(env candmap.Envelope, m *candmap.Verified) {
 	case m.At().Newer(b.At()):
 		g.count.old.Add(1)
 	default:
-		g.count.rumours.Add(1)
-		g.cfg.OnRumour(b.At())
+		g.count.unverified.Add(1)
+		g.cfg.OnUnverified(b.At())
 	}
 }
 

@@ -10,7 +10,7 @@ type Stats struct {
 	Old        uint64 // outdated beacons, from replays or from peers that are behind
 	Malformed  uint64 // messages that are not a canonical beacon in a known format
 	Unproven   uint64 // beacons without the signatures of a majority of the voters
-	Rumours    uint64 // unverifiable beacons and unknown members that may belong to a newer map
+	Unverified uint64 // unverifiable beacons and unknown members that may belong to a newer map
 	Forked     uint64 // validly signed beacons that contradict this node's map, a sign of an attack
 	NoMap      uint64 // beacons received while this node had no map to verify them with
 	Dropped    uint64 // messages dropped because the receive queue was full
@@ -29,7 +29,7 @@ type Stats struct {
 }
 
 type counters struct {
-	received, news, duplicates, old, malformed, unproven, rumours, forked, noMap, dropped, tooLarge atomic.Uint64
+	received, news, duplicates, old, malformed, unproven, unverified, forked, noMap, dropped, tooLarge atomic.Uint64
 
 	queued, refused, strangers, streams, packets, lines atomic.Uint64
 }
@@ -42,7 +42,7 @@ func (c *counters) stats() Stats {
 		Old:        c.old.Load(),
 		Malformed:  c.malformed.Load(),
 		Unproven:   c.unproven.Load(),
-		Rumours:    c.rumours.Load(),
+		Unverified: c.unverified.Load(),
 		Forked:     c.forked.Load(),
 		NoMap:      c.noMap.Load(),
 		Dropped:    c.dropped.Load(),

@@ -108,7 +108,7 @@ func (a *assessment) listEntries() (listed, dismissed remaining.List) {
 // revocation records to stay within its size limit.
 func (a *assessment) addForgotten(out entries) {
 	if n := a.Revocations.Forgotten; n > 0 {
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey:   entryKey{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey},
 			severity:   remaining.Listed,
 			credential: remaining.SSHKey,

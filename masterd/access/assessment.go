@@ -34,13 +34,13 @@ type assessment struct {
 
 	// The next two fields hold the points at which revocations took effect. The first has the sorted
 	// versions of the maps that revoked or restricted a key. The second has the expiry dates (--until)
-	// that have passed. roundDownClearance rounds a node's progress down to these points.
+	// that have passed. roundDownCompletion rounds a node's progress down to these points.
 	versions []cluster.Version
 	ends     []time.Time
 
-	stored           map[cluster.NodeID]state.Clearance // the revocations that each node has completed, as saved in the state
-	defaultClearance state.Clearance                    // applies to nodes without an entry in the map above
-	dismissed        map[string]bool                    // IDs of the dismissed entries and causes
+	stored            map[cluster.NodeID]state.CompletedRevocations // the revocations that each node has completed, as saved in the state
+	defaultCompletion state.CompletedRevocations                    // applies to nodes without an entry in the map above
+	dismissed         map[string]bool                               // IDs of the dismissed entries and causes
 
 	// Caches, which are filled on demand.
 	uncovered     map[position][]*state.RevokedKey // cache of listUncovered
@@ -53,7 +53,7 @@ type assessment struct {
 	sourceDismissals sourceDismissals // cache of getSourceDismissals
 }
 
-// position holds the Version and Time of a state.Clearance, without its Except list, for use as a map
+// position holds the Version and Time of a state.CompletedRevocations, without its Except list, for use as a map
 // key.
 type position struct {
 	version cluster.Version
@@ -69,7 +69,7 @@ func newAssessment(in Input) *assessment {
 		byFingerprint: make(map[string]*state.RevokedKey, len(in.Revocations.Keys)),
 		partial:       map[string][]*state.RevokedKey{},
 		places:        in.Revocations.Nodes.IndexPlaces(),
-		stored:        map[cluster.NodeID]state.Clearance{},
+		stored:        map[cluster.NodeID]state.CompletedRevocations{},
 		uncovered:     map[position][]*state.RevokedKey{},
 		dismissed:     in.indexDismissed(),
 		recentMaps:    health.NewRecentMaps(in.State, in.Now),
@@ -94,10 +94,10 @@ func newAssessment(in Input) *assessment {
 
 	for _, g := range in.Revocations.Cleared {
 		if len(g.Nodes) == 0 {
-			a.defaultClearance = g.Clearance
+			a.defaultCompletion = g.CompletedRevocations
 		}
 		for _, id := range g.Nodes {
-			a.stored[id] = g.Clearance
+			a.stored[id] = g.CompletedRevocations
 		}
 	}
 	return a
@@ -106,8 +106,8 @@ func newAssessment(in Input) *assessment {
 func (a *assessment) addKey(k *state.RevokedKey) {
 	a.keys = append(a.keys, k)
 	a.versions = append(a.versions, k.Version)
-	if !k.Ends.IsZero() {
-		a.ends = append(a.ends, k.Ends)
+	if !k.ScheduledExpiry.IsZero() {
+		a.ends = append(a.ends, k.ScheduledExpiry)
 	}
 }
 
@@ -151,9 +151,9 @@ func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey)
 // listUncovered returns the revocations that the given node has yet to complete. c records the
 // revocations that are already complete there. A revoked key is included only if it was authorized on
 // the node, or was found to work there.
-func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
+func (a *assessment) listUncovered(node cluster.NodeID, c state.CompletedRevocations) []*state.RevokedKey {
 	at := position{c.Version, c.Time}
-	whole := state.Clearance{Version: c.Version, Time: c.Time} // c without its exceptions
+	whole := state.CompletedRevocations{Version: c.Version, Time: c.Time} // c without its exceptions
 	keys, ok := a.uncovered[at]
 	if !ok {
 		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))

@@ -29,9 +29,9 @@ func (a *assessment) awaitsConfirmation(n *state.Node, k *state.RevokedKey) bool
 // return the zero time for a revocation that is not recent.
 func (a *assessment) findRevocationTime(k *state.RevokedKey) time.Time {
 	switch {
-	case !k.Ends.IsZero():
+	case !k.ScheduledExpiry.IsZero():
 		// A person's --until counts as passed by the clock that findLaterTime chooses.
-		return cluster.PickLater(k.Time, k.Ends.Add(-a.Clocks.Lead))
+		return cluster.PickLater(k.Time, k.ScheduledExpiry.Add(-a.Clocks.Lead))
 	case k.Time.IsZero():
 		// The record of a restriction, such as a narrower --from, has only the version of its map.
 		return a.recentMaps.FindDate(k.Version)

@@ -39,8 +39,8 @@ func makeCauseID(kind causeKind, parts ...string) string {
 
 // markAsPart returns f as a separate part of its entry, with the given name. A dismissal of the entry then
 // covers only the parts that the entry has at that time. f must not concern a person's key.
-func (a *assessment) markAsPart(f exposure, name string) exposure {
-	whole := computeID([]exposure{f}) // releases up to 0.9.0 have stored this ID
+func (a *assessment) markAsPart(f accessPath, name string) accessPath {
+	whole := computeID([]accessPath{f}) // releases up to 0.9.0 have stored this ID
 	part := makeCauseID(partOfEntry, whole, name)
 
 	f.subjects = []string{part}

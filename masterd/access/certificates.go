@@ -20,8 +20,8 @@ func (a *assessment) addPersonCertificates(out entries) {
 	}
 }
 
-func (a *assessment) describePersonCertificate(c *state.PersonCertificate) exposure {
-	f := exposure{
+func (a *assessment) describePersonCertificate(c *state.PersonCertificate) accessPath {
+	f := accessPath{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Person, Name: c.Person},
 			reason: remaining.OnlyExpires,
@@ -64,7 +64,7 @@ func (a *assessment) addServiceCertificates(out entries) {
 			what = "the revoked certificates of grant " + safetext.JoinItems(g.Grants, maxNames, ", ")
 		}
 
-		f := exposure{
+		f := accessPath{
 			entryKey:   entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate},
 			severity:   remaining.Listed,
 			credential: remaining.Certificate,

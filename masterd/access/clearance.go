@@ -21,18 +21,18 @@ const maxUsesAtOnce = 64
 // revocations, in the replicated state. ok is false if the state is already up to date.
 func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	a := newAssessment(in)
-	clearances := map[cluster.NodeID]state.Clearance{}
-	sightings := map[cluster.NodeID][]remaining.Sighting{}
+	completions := map[cluster.NodeID]state.CompletedRevocations{}
+	reportedAccess := map[cluster.NodeID][]remaining.ReportedAccess{}
 	for id, n := range in.State.Nodes {
 		m := a.examineNode(n)
-		clearances[id] = m.computeClearance()
-		sightings[id] = m.listSightings()
+		completions[id] = m.computeCompletion()
+		reportedAccess[id] = m.listReportedAccess()
 	}
 
-	if groups, changed := a.groupClearances(clearances); changed {
+	if groups, changed := a.groupCompletions(completions); changed {
 		c.Cleared = groups
 	}
-	c.Sightings = a.selectUnstoredSightings(sightings)
+	c.ReportedAccess = a.selectUnstoredReportedAccess(reportedAccess)
 
 	for _, d := range in.Revocations.Disks {
 		generation := min(in.Nodes[d.Node].Generation, in.State.Lock.Generation)
@@ -51,24 +51,24 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 		uses := in.listNewUses()
 		c.Uses = uses[:min(len(uses), maxUsesAtOnce)]
 	}
-	return c, len(c.Uses)+len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+	return c, len(c.Uses)+len(c.Secrets)+len(c.ReportedAccess)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
-// groupClearances groups the nodes that have completed the same revocations. The parameter all
+// groupCompletions groups the nodes that have completed the same revocations. The parameter all
 // holds each node's clearance, the record of its completed revocations.
 //
 // The largest group comes first. That group's Nodes field is nil, which means all nodes that are in no
 // other group. The second result is true if any node's clearance differs from the one saved in the
 // state.
-func (a *assessment) groupClearances(all map[cluster.NodeID]state.Clearance) (list []state.ClearedNodes, changed bool) {
+func (a *assessment) groupCompletions(all map[cluster.NodeID]state.CompletedRevocations) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
 		c := all[id]
-		changed = changed || !reflect.DeepEqual(c, a.findStoredClearance(id))
+		changed = changed || !reflect.DeepEqual(c, a.findStoredCompletion(id))
 
 		key := fmt.Sprint(c)
 		if groups[key] == nil {
-			groups[key] = &state.ClearedNodes{Clearance: c}
+			groups[key] = &state.ClearedNodes{CompletedRevocations: c}
 		}
 		groups[key].Nodes = append(groups[key].Nodes, id)
 	}
@@ -81,29 +81,29 @@ func (a *assessment) groupClearances(all map[cluster.NodeID]state.Clearance) (li
 	return list, changed
 }
 
-func (a *assessment) findStoredClearance(id cluster.NodeID) state.Clearance {
+func (a *assessment) findStoredCompletion(id cluster.NodeID) state.CompletedRevocations {
 	if c, ok := a.stored[id]; ok {
 		return c
 	}
-	return a.defaultClearance
+	return a.defaultCompletion
 }
 
-// computeClearance returns the node's new clearance, the record of the revocations that are complete on
+// computeCompletion returns the node's new clearance, the record of the revocations that are complete on
 // the node. It combines the saved clearance with the node's latest replies. Later masters will rely on
 // the result, so the clearance advances only if the node has saved its map to disk.
 //
 // Keys that may still work on the node go into the Except list. If that list would exceed
 // state.MaxExceptions, the result is the zero Clearance, which marks no revocation as complete.
-func (m *member) computeClearance() state.Clearance {
-	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
+func (m *member) computeCompletion() state.CompletedRevocations {
+	c := state.CompletedRevocations{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {
 		reached := m.reported
 		if m.isAckSufficient() {
 			reached.Version = m.heard.Ack.Version
 		}
-		reached = m.roundDownClearance(reached)
+		reached = m.roundDownCompletion(reached)
 		c.Version = slices.MaxFunc([]cluster.Version{c.Version, reached.Version}, cluster.Version.Compare)
-		if m.Clocks.Common.Doubt == "" {
+		if m.Clocks.Common.Uncertainty == "" {
 			// Advance the time only if the clocks can be trusted. A wrong date could mark future
 			// --until expiries as completed.
 			c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
@@ -112,7 +112,7 @@ func (m *member) computeClearance() state.Clearance {
 
 	c.Except = m.listOpenKeys(c)
 	if len(c.Except) > state.MaxExceptions {
-		return state.Clearance{}
+		return state.CompletedRevocations{}
 	}
 	return c
 }
@@ -128,8 +128,8 @@ func (m *member) isAckSufficient() bool {
 // listOpenKeys returns the exceptions to c, a record of the node's completed revocations. An exception
 // is a revoked key that c covers but that may still work on the node. The result is a sorted list of
 // fingerprints.
-func (m *member) listOpenKeys(c state.Clearance) (open []string) {
-	for _, f := range m.exposures {
+func (m *member) listOpenKeys(c state.CompletedRevocations) (open []string) {
+	for _, f := range m.accessPaths {
 		if c.Covers(f.record) {
 			open = append(open, f.keys...)
 		}
@@ -138,11 +138,11 @@ func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	return slices.Compact(open)
 }
 
-// roundDownClearance normalizes c, the record of a node's completed revocations. It lowers c.Version to
+// roundDownCompletion normalizes c, the record of a node's completed revocations. It lowers c.Version to
 // the nearest map that revoked or restricted a key, and c.Time to the nearest expiry date (--until).
 // Nodes that have completed the same revocations thus get equal records, and a map that revokes nothing
 // leaves the records unchanged.
-func (a *assessment) roundDownClearance(c state.Clearance) (out state.Clearance) {
+func (a *assessment) roundDownCompletion(c state.CompletedRevocations) (out state.CompletedRevocations) {
 	for _, end := range a.ends {
 		isLatestCovered := !end.After(c.Time) && end.After(out.Time)
 		if isLatestCovered {

@@ -14,7 +14,7 @@ import (
 // checkConnections records the node's open SSH connections that use, or may use, a revoked key.
 func (m *member) checkConnections() {
 	r := m.heard.Report
-	m.doubts = map[*state.RevokedKey]int{}
+	m.uncertainties = map[*state.RevokedKey]int{}
 	for _, c := range r.Logins.Connections {
 		excluded := m.listExcludedKeys(c)
 		switch {
@@ -32,15 +32,15 @@ func (m *member) checkConnections() {
 			}
 			m.addConnection(k, c, remaining.NotEnforced, "has the key, and the node has not ended it")
 		case isUnidentified(c):
-			m.addDoubtfulConnection(m.pending, c, "began while the key was accepted, and sshd does not report its key")
-			m.addDoubtfulConnection(excluded, c, "began before --from excluded that place, and sshd does not report its key")
+			m.addUncertainConnection(m.pending, c, "began while the key was accepted, and sshd does not report its key")
+			m.addUncertainConnection(excluded, c, "began before --from excluded that place, and sshd does not report its key")
 		case c.Method == "":
-			m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
+			m.addUncertainConnection(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
 		}
 	}
 
 	for _, c := range r.Logins.Unfinished {
-		m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
+		m.addUncertainConnection(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
 	}
 }
 
@@ -75,32 +75,32 @@ func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
 // revoked key. Without the limit, a node that reports many such logins would keep the master busy.
 const maxUnidentified = 50
 
-// addDoubtfulConnection handles a connection c whose key is unknown. It records c as possible access
+// addUncertainConnection handles a connection c whose key is unknown. It records c as possible access
 // for each of the given revoked keys, except keys that sshd was already refusing when c began.
 //
 // Only people's keys are considered. A node's key works only from that node's addresses, so noded can
 // close the key's connections by address.
-func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
+func (m *member) addUncertainConnection(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
 	refused := m.heard.Report.refused[connection{c.PID, c.From}]
-	for _, k := range m.selectDoubtfulKeys(keys, m.identifyConnection(c), refused) {
+	for _, k := range m.selectUncertainKeys(keys, m.identifyConnection(c), refused) {
 		m.addConnection(k, c, remaining.Unidentified, text)
 	}
 }
 
-// selectDoubtfulKeys handles an SSH connection or session whose key is unknown. Out of the given
+// selectUncertainKeys handles an SSH connection or session whose key is unknown. Out of the given
 // revoked keys, it returns the people's keys that this login may have used. It increments m.doubts for
 // each returned key.
 //
 // The argument "refused" covers the keys that sshd was already refusing when the login began. The
 // argument "cause" is the login's ID. If the administrator has dismissed that ID, the result is empty.
-func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
+func (m *member) selectUncertainKeys(keys []*state.RevokedKey, cause string, refused state.CompletedRevocations) []*state.RevokedKey {
 	var list []*state.RevokedKey
 	for _, k := range keys {
-		isCounted := k.Holder.Kind == remaining.Person && m.doubts[k] < maxUnidentified
+		isCounted := k.Holder.Kind == remaining.Person && m.uncertainties[k] < maxUnidentified
 		mayHaveOpened := isCounted && m.isJudgedByReport(k) && !refused.Covers(k)
-		isDoubtful := mayHaveOpened && !m.dismissed[cause]
-		if isDoubtful {
-			m.doubts[k]++
+		isUncertain := mayHaveOpened && !m.dismissed[cause]
+		if isUncertain {
+			m.uncertainties[k]++
 			list = append(list, k)
 		}
 	}

@@ -26,7 +26,7 @@ func (a *assessment) addCopies(out entries) {
 				continue
 			}
 
-			out.add(exposure{
+			out.add(accessPath{
 				entryKey: entryKey{
 					holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
 					node:   n.UUID,

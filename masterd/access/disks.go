@@ -31,9 +31,9 @@ func (a *assessment) isErased(d state.Disk) bool {
 	return !d.Left.IsZero() && !d.Left.Newer(a.Nodes[d.Node].Erased)
 }
 
-func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposure {
+func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) accessPath {
 	n := a.State.Node(d.Node)
-	f := exposure{
+	f := accessPath{
 		entryKey:   entryKey{holder: k.Holder, node: d.Node, reason: remaining.OldLock, class: remaining.RecipientKey},
 		name:       d.Name,
 		severity:   chooseSeverity(n),

@@ -17,7 +17,7 @@ import (
 //
 // Three causes belong to one holder, and are never waived: a key in an account, a leftover session with
 // a known key, and the line that admits the connections of a machine key.
-func (f exposure) isWaived(dismissed map[string]bool) bool {
+func (f accessPath) isWaived(dismissed map[string]bool) bool {
 	isOfOneHolder := f.reason == remaining.OtherAccount || f.reason == remaining.LeftRunning || f.reason == remaining.MachineKey
 	return dismissed[f.cause] && !isOfOneHolder
 }

@@ -27,8 +27,8 @@ func wantVerdict(t *testing.T, when string, list finding.List, want string) {
 	}
 }
 
-// surveyWith lets node 4 send r, and the candidates a report that shows nothing. All checks have run.
-func (w *world) surveyWith(r rpc.AccessReport) {
+// scanWith lets node 4 send r, and the candidates a report that shows nothing. All checks have run.
+func (w *world) scanWith(r rpc.AccessReport) {
 	search := rpc.KeySearch{}
 	for _, k := range w.S.Revocations.Keys {
 		search.Offers = append(search.Offers, rpc.KeyOffer{Key: k.Fingerprint, Refused: true})
@@ -69,14 +69,14 @@ func TestG4SummaryNamesDismissedEntries(t *testing.T) {
 	} {
 		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
-		w.surveyWith(c.report)
+		w.scanWith(c.report)
 		if c.byCause {
 			w.dismissCause()
 		} else {
 			w.dismissEntries(w.list())
 		}
 
-		w.surveyWith(c.report)
+		w.scanWith(c.report)
 		w.wantList(t, name, "")
 		wantVerdict(t, name, DescribeSearch(w.observe(), []string{"bob"}), c.want)
 		if preview := PreviewSummary(w.observe().AssumeEnforced(w.S), []string{"bob"}); c.want != "none" {
@@ -85,7 +85,7 @@ func TestG4SummaryNamesDismissedEntries(t *testing.T) {
 			t.Errorf("%s: the dry run has the findings %+v, want none", name, preview)
 		}
 
-		w.surveyWith(rpc.AccessReport{})
+		w.scanWith(rpc.AccessReport{})
 		wantVerdict(t, name+", closed", DescribeSearch(w.observe(), []string{"bob"}), "none")
 	}
 }
@@ -95,11 +95,11 @@ func TestDismissedEntryOfAColleagueIsNotMentioned(t *testing.T) {
 	r := reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{{Account: "git", Key: makeFingerprint("bob"), File: "/keys"}}})
 	w.give("carol")
 	w.take("bob")
-	w.surveyWith(r)
+	w.scanWith(r)
 	w.dismissAll()
 
 	w.take("carol")
-	w.surveyWith(r)
+	w.scanWith(r)
 	wantVerdict(t, "carol", DescribeSearch(w.observe(), []string{"carol"}), "none")
 
 	w.silence(3)
@@ -111,7 +111,7 @@ func TestG4DismissedMachineKeyIsMentioned(t *testing.T) {
 	w, key := prepareTable(t, keyOfMachine)
 	report := reportLine(rpc.RootKey{Key: key, File: "/keys", Line: 1})
 	prove := func() finding.List {
-		w.surveyWith(report)
+		w.scanWith(report)
 		return ProveLoss(w.observe(), Loss{Node: statetest.ID(5), Name: statetest.Name(5)}).Findings
 	}
 

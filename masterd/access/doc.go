@@ -32,12 +32,12 @@
 // The absence of a key from a report is evidence only if the report is complete, and the node had
 // enforced the revocation before the master requested the report.
 //
-// A clearance ([state.Clearance]) is the stored result of acknowledgements and reports: it records
+// A clearance ([state.CompletedRevocations]) is the stored result of acknowledgements and reports: it records
 // which revocations a node has completed. It keeps these revocations off the list when the node fails
 // or the master changes. It does not hide what a later report finds, and it does not apply to a node
 // that has gone back to a map from before the revocation.
 //
-// A sighting ([remaining.Sighting]) is the opposite: a stored record of access that a report has shown.
+// A sighting ([remaining.ReportedAccess]) is the opposite: a stored record of access that a report has shown.
 // That access stays on the list until the same check has run again, even if the machine is removed.
 //
 // The passing of time is weaker evidence. A key is treated as expired only after a margin for the
@@ -74,7 +74,7 @@
 //  2. Every node that must refuse the SSH keys of the holder's last revocation has sent a complete
 //     report since it enforced that revocation. If the holder is a person, the node must also have
 //     answered the last request. If the holder is a node, the report must not be older than
-//     [Loss.Surveyed].
+//     [Loss.Scanned].
 //  3. Every check in these reports has produced a result.
 //  4. The list contains no cloned machine, and no restore or recovery that awaits review.
 //  5. If the holder is a node, it knows no shared SSH key, CA key or secret that is still in use,

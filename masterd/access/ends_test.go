@@ -36,16 +36,16 @@ func TestEndsDependOnClocks(t *testing.T) {
 		t.Errorf("within the allowance: %s", e)
 	}
 	w.Now = w.Now.Add(time.Hour)
-	wantDoubt := func(in Input) {
+	wantUncertainty := func(in Input) {
 		t.Helper()
 		if e := ListRemaining(in)[0]; e.Credential != remaining.SSHKey || e.Until != nil || e.EndUnknown == "" {
 			t.Errorf("the end is not in doubt: %s", e)
 		}
 	}
-	wantDoubt(w.observeClocks(0, 0, -day))
-	wantDoubt(w.observeClocks(-day, -day))
+	wantUncertainty(w.observeClocks(0, 0, -day))
+	wantUncertainty(w.observeClocks(-day, -day))
 	w.edit(4, func(n *Node) { n.FreshAt = revoked.Add(day) })
-	wantDoubt(w.observeClocks(0, 0, 0))
+	wantUncertainty(w.observeClocks(0, 0, 0))
 }
 
 func TestUntilEndsAlthoughTheMasterIsBehind(t *testing.T) {

@@ -23,9 +23,9 @@ const (
 
 // entries collects exposures (ways in which a revoked credential may still work), grouped by the list
 // entry into which they will be merged.
-type entries map[entryKey][]exposure
+type entries map[entryKey][]accessPath
 
-func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
+func (e entries) add(f accessPath) { e[f.entryKey] = append(e[f.entryKey], f) }
 
 // list returns the entries that are not dismissed, given the set of dismissed IDs. It must not be used
 // for people's keys, whose IDs come from assessment.identifyEntry.
@@ -40,10 +40,10 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 //
 // A dismissed cause, such as a session, is left out of its entry. The dismissal of an entry counts only
 // if the entry's severity allows it. Waived access (see exposure.isWaived) is in neither list.
-func (e entries) split(dismissedIDs map[string]bool, identify func([]exposure) string) (listed, dismissed remaining.List) {
+func (e entries) split(dismissedIDs map[string]bool, identify func([]accessPath) string) (listed, dismissed remaining.List) {
 	listed = make(remaining.List, 0, len(e))
 	for _, all := range e {
-		var shown, hidden []exposure
+		var shown, hidden []accessPath
 		for _, f := range all {
 			switch {
 			case f.isWaived(dismissedIDs):
@@ -55,14 +55,14 @@ func (e entries) split(dismissedIDs map[string]bool, identify func([]exposure) s
 		}
 
 		if len(shown) > 0 {
-			entry := mergeExposures(identify(shown), shown)
+			entry := mergeAccessPaths(identify(shown), shown)
 			if entry.Severity.IsDismissible() && dismissedIDs[entry.ID] {
 				dismissed = append(dismissed, entry)
 			} else {
 				listed = append(listed, entry)
 			}
 		} else if len(hidden) > 0 {
-			dismissed = append(dismissed, mergeExposures(identify(hidden), hidden))
+			dismissed = append(dismissed, mergeAccessPaths(identify(hidden), hidden))
 		}
 	}
 
@@ -71,13 +71,13 @@ func (e entries) split(dismissedIDs map[string]bool, identify func([]exposure) s
 	return listed, dismissed
 }
 
-// mergeExposures builds one entry of the remaining-access list from exposures with the same entryKey.
+// mergeAccessPaths builds one entry of the remaining-access list from exposures with the same entryKey.
 // Each exposure is one way in which a revoked credential may still work.
 //
 // The exposures may concern a mix of expired keys and working keys. The entry then takes its text,
 // expiry and remedies only from the working keys.
-func mergeExposures(id string, all []exposure) remaining.Entry {
-	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
+func mergeAccessPaths(id string, all []accessPath) remaining.Entry {
+	lead := slices.DeleteFunc(slices.Clone(all), func(f accessPath) bool { return f.credential != f.class })
 	if len(lead) == 0 {
 		lead = all
 	}
@@ -91,14 +91,14 @@ func mergeExposures(id string, all []exposure) remaining.Entry {
 		Reason:     f.reason,
 		Severity:   f.severity,
 		Until:      findLatestExpiry(lead),
-		IsNotice:   !slices.ContainsFunc(all, func(f exposure) bool { return !f.isNotice }),
-		IsAwaited:  !slices.ContainsFunc(all, func(f exposure) bool { return !f.isAwaited }),
+		IsNotice:   !slices.ContainsFunc(all, func(f accessPath) bool { return !f.isNotice }),
+		IsAwaited:  !slices.ContainsFunc(all, func(f accessPath) bool { return !f.isAwaited }),
 	}
 
 	var details []string
 	for _, f := range lead {
 		details = lists.AppendNew(details, f.detail)
-		e.EndUnknown = cmp.Or(e.EndUnknown, f.doubt)
+		e.EndUnknown = cmp.Or(e.EndUnknown, f.uncertainty)
 	}
 
 	for _, f := range all {
@@ -136,7 +136,7 @@ func mergeExposures(id string, all []exposure) remaining.Entry {
 // selectIDsToDismiss returns the IDs to put into the dismiss command that entry e suggests. Normally
 // that is just e.ID. If e has more sessions than its text can show, the result has the IDs of the shown
 // sessions instead.
-func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (ids []string) {
+func selectIDsToDismiss(e remaining.Entry, all []accessPath, details []string) (ids []string) {
 	omitsSessions := len(details) > maxDetails && e.Credential == remaining.Process
 	if !omitsSessions {
 		return []string{e.ID}
@@ -153,7 +153,7 @@ func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (id
 // still work). It uses at most maxDetails exposures, not counting those that add nothing new. Of a
 // repeated remedy, only the last occurrence is kept. If a suggested dismiss command has no ID yet, the
 // given IDs are inserted.
-func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
+func mergeRemedies(all []accessPath, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
 		if own := all[i].remedies; slices.ContainsFunc(own, isNew) {
@@ -173,8 +173,8 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 
 // identifyEntry returns the ID of the entry into which the exposures in all are merged. For a person's
 // keys, the ID also depends on the access that the person still has; see chooseID.
-func (a *assessment) identifyEntry(all []exposure) string {
-	f := findDecidingExposure(all)
+func (a *assessment) identifyEntry(all []accessPath) string {
+	f := findDecidingAccessPath(all)
 	if f.class == remaining.Process {
 		return computeID(all) // checkLeftovers has put the person's access into the sessions' IDs
 	}
@@ -183,10 +183,10 @@ func (a *assessment) identifyEntry(all []exposure) string {
 
 // computeID returns the ID of the entry into which the exposures in all are merged, unless they concern
 // a person's keys. For those, use assessment.identifyEntry.
-func computeID(all []exposure) string { return hashEntry(all, "") }
+func computeID(all []accessPath) string { return hashEntry(all, "") }
 
-// findDecidingExposure returns the exposure whose revocation determines the ID of the merged entry.
-func findDecidingExposure(all []exposure) *exposure {
+// findDecidingAccessPath returns the exposure whose revocation determines the ID of the merged entry.
+func findDecidingAccessPath(all []accessPath) *accessPath {
 	deciding := &all[0]
 	for i := range all {
 		if all[i].revocation.replaces(deciding.revocation) {
@@ -199,9 +199,9 @@ func findDecidingExposure(all []exposure) *exposure {
 // hashEntry returns the ID of the entry into which the exposures in all are merged. suffix comes from
 // chooseID, or is empty. The format of the hashed text must never change. The state stores the IDs that
 // the administrator has dismissed, so a change would make dismissed entries reappear.
-func hashEntry(all []exposure, suffix string) string {
+func hashEntry(all []accessPath, suffix string) string {
 	c := all[0].entryKey
-	r := findDecidingExposure(all).revocation
+	r := findDecidingAccessPath(all).revocation
 
 	text := fmt.Sprintf("%s %s %s %s %s %s %d%s%s",
 		c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.qualifier, suffix)
@@ -227,11 +227,11 @@ func hashEntry(all []exposure, suffix string) string {
 
 // findLatestExpiry returns the latest expiry time among the given elements. It returns nil if at least
 // one element has no known expiry.
-func findLatestExpiry(all []exposure) *time.Time {
-	if slices.ContainsFunc(all, func(f exposure) bool { return f.until.IsZero() }) {
+func findLatestExpiry(all []accessPath) *time.Time {
+	if slices.ContainsFunc(all, func(f accessPath) bool { return f.until.IsZero() }) {
 		return nil
 	}
-	return new(slices.MaxFunc(all, func(a, b exposure) int { return a.until.Compare(b.until) }).until.UTC())
+	return new(slices.MaxFunc(all, func(a, b accessPath) int { return a.until.Compare(b.until) }).until.UTC())
 }
 
 // quote prepares untrusted text from a node for display. It joins the lines and truncates the result to

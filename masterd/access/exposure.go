@@ -10,10 +10,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// exposure is one way in which one revoked credential may still work. The checks in this package
-// produce exposures, and mergeExposures combines those with the same entryKey into one entry of the
+// accessPath is one way in which one revoked credential may still work. The checks in this package
+// produce exposures, and mergeAccessPaths combines those with the same entryKey into one entry of the
 // remaining-access list.
-type exposure struct {
+type accessPath struct {
 	entryKey
 	name     cluster.Name // name of the node entryKey.node
 	severity remaining.Severity
@@ -30,7 +30,7 @@ type exposure struct {
 	// the value is Connection.
 	credential remaining.Credential
 	keys       []string          // fingerprints of the SSH keys concerned, if any
-	record     *state.RevokedKey // the revoked key, if exactly one is concerned; always set in member.exposures
+	record     *state.RevokedKey // the revoked key, if exactly one is concerned; always set in member.accessPaths
 	revocation revocation
 	cause      string // ID for dismissing the underlying cause (see makeCauseID), or empty
 
@@ -38,9 +38,9 @@ type exposure struct {
 	// concerns, and is hashed into the entry's ID. So a dismissal of that ID hides no later access.
 	subjects []string
 
-	expiry time.Time // when the credential expires, by the node's clock
-	until  time.Time // expiry to show to users; zero if the expiry is absent or unreliable
-	doubt  string    // why the expiry cannot be relied on; empty if it can
+	expiry      time.Time // when the credential expires, by the node's clock
+	until       time.Time // expiry to show to users; zero if the expiry is absent or unreliable
+	uncertainty string    // why the expiry cannot be relied on; empty if it can
 
 	// The following fields are merged into the fields of the same names in remaining.Entry.
 	detail   string
@@ -70,11 +70,11 @@ type entryKey struct {
 
 // setExpiry sets the expiry of f. expiry is a time on a node's clock, and m is that clock's margin of
 // error, from which the time shown to users is derived. setExpiry does nothing if expiry is zero.
-func (f *exposure) setExpiry(expiry time.Time, m clocks.Margin) {
+func (f *accessPath) setExpiry(expiry time.Time, m clocks.Margin) {
 	if !expiry.IsZero() {
 		f.expiry = expiry
 		f.until = m.StateEnd(expiry)
-		f.doubt = m.Doubt
+		f.uncertainty = m.Uncertainty
 	}
 }
 
@@ -104,8 +104,8 @@ func (r revocation) replaces(o revocation) bool {
 
 // describeKey returns a record which states that the revoked key k may still work, for the given
 // reason. The caller must fill in the record's node, severity and human-readable texts.
-func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
-	f := exposure{
+func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) accessPath {
+	f := accessPath{
 		entryKey:   entryKey{holder: k.Holder, reason: reason, class: credential},
 		credential: credential,
 		record:     k,

@@ -182,7 +182,7 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 			continue
 		}
 
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey:   entryKey{holder: certificate.Holder, reason: remaining.KnownSharedKey, class: remaining.SSHKey},
 			severity:   remaining.Listed,
 			credential: remaining.SSHKey,

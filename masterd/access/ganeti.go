@@ -25,7 +25,7 @@ func (in Input) addIgnoredDemotions(out entries) {
 		credential = remaining.SSHKey
 	}
 	add := func(n *state.Node, detail string, remedy finding.Remedy) {
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey: entryKey{
 				holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
 				reason: remaining.DemotionIgnored,

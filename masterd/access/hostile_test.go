@@ -41,8 +41,8 @@ func TestLongReportIsCheap(t *testing.T) {
 	r.RootKeys.Shared = []rpc.SharedFile{{File: "/f", Nodes: slices.Repeat([]cluster.NodeID{statetest.ID(1)}, state.MaxNodes)}}
 	w.report(4, r)
 	m := newAssessment(w.observe()).examineNode(w.S.Node(statetest.ID(4)))
-	if writers := m.heard.Report.RootKeys.Shared[0].Nodes; len(m.exposures) > 100 || len(writers) != 1 {
-		t.Errorf("%d exposures and %d writers", len(m.exposures), len(writers))
+	if writers := m.heard.Report.RootKeys.Shared[0].Nodes; len(m.accessPaths) > 100 || len(writers) != 1 {
+		t.Errorf("%d exposures and %d writers", len(m.accessPaths), len(writers))
 	}
 	if got := summarize(w.list()); got != "bob connection node4 unidentified open" {
 		t.Error(got)

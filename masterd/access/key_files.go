@@ -81,7 +81,7 @@ func (a *assessment) isLineInForce(node cluster.NodeID, line rpc.RootKey) bool {
 func (m *member) checkManagedLines() {
 	for _, key := range m.heard.Report.Written {
 		k := m.findSSHKey(sshkeys.Fingerprint(key))
-		isOffMap := k != nil && k.Ends.IsZero() // a key that expires by --until is still in the map, so its line is expected
+		isOffMap := k != nil && k.ScheduledExpiry.IsZero() // a key that expires by --until is still in the map, so its line is expected
 		mayWork := isOffMap && !m.hasPassedOn(m.node.UUID, k.Expires)
 		isBack := mayWork && m.isJudgedByReport(k) && !m.heard.Enforces
 		if isBack {

@@ -82,8 +82,8 @@ func (m *member) checkAcknowledgedLines() {
 
 	for _, fingerprint := range m.heard.Ack.Readiness.ListPossibleKeys() {
 		k := m.findSSHKey(fingerprint)
-		hasLine := func(f exposure) bool { return f.record == k && f.reason == remaining.UnmanagedLine }
-		if k == nil || m.isJudgedByReport(k) || slices.ContainsFunc(m.exposures, hasLine) {
+		hasLine := func(f accessPath) bool { return f.record == k && f.reason == remaining.UnmanagedLine }
+		if k == nil || m.isJudgedByReport(k) || slices.ContainsFunc(m.accessPaths, hasLine) {
 			continue
 		}
 

@@ -20,7 +20,7 @@ func TestG4LineWithoutReport(t *testing.T) {
 		w.edit(4, tell)
 		w.silence(4)
 		w.confirm()
-		if stored := w.S.Revocations.Sightings[statetest.ID(4)]; stored != nil {
+		if stored := w.S.Revocations.ReportedAccess[statetest.ID(4)]; stored != nil {
 			t.Errorf("%s: got the stored sightings %v for a valid key, want none", name, stored)
 		}
 

@@ -74,7 +74,7 @@ func (w *world) report(i int, r rpc.AccessReport) {
 		n.Ack, n.Enforces, n.Answers, n.Problem = rpc.MapAck{Version: r.Version, Durable: true, SSHUntil: w.Now.Add(day)}, true, true, ""
 		report := NewReport(*n, r, w.Now)
 		if node := w.S.Node(statetest.ID(i)); node != nil {
-			report.Earlier = MakeSightingsFunc(w.observe())(node, *n)
+			report.Earlier = MakeReportedAccessFunc(w.observe())(node, *n)
 		}
 		n.Report, n.Generation = report, w.S.Lock.Generation
 		n.KeyFiles = nil
@@ -98,7 +98,7 @@ func (w *world) readd(i, address int) {
 	n.Record = record.ID
 	n.Node, n.Name = record.Node, record.Name
 	n.Incarnation = w.S.NextIncarnation(n.Node)
-	w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	w.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: record})
 	w.Do(state.KindNodeAdmit, n)
 
 	w.heard[remaining.DeriveMachineID(n.Node, n.Incarnation-1)] = w.heard[n.Node]
@@ -131,11 +131,11 @@ func (w *world) confirm() {
 func (w *world) planConfirmation() (state.RevocationsConfirm, bool) {
 	c, ok := PlanConfirmation(w.observe())
 	level := w.S.FeatureLevel
-	if level >= remaining.LevelSightings {
+	if level >= remaining.LevelReportedAccess {
 		return c, ok
 	}
 
-	c.Sightings = nil
+	c.ReportedAccess = nil
 	if level < remaining.LevelMachines {
 		c.RootKeys = nil
 	}

@@ -87,8 +87,8 @@ func (in Input) addHeldKeys(out entries) {
 
 // describeNotice returns the record that a machine knows k. A zero lost.Node stands for machines that the
 // state has no room to name.
-func (k heldKey) describeNotice(s *state.State, lost state.LostRole) exposure {
-	f := exposure{
+func (k heldKey) describeNotice(s *state.State, lost state.LostRole) accessPath {
+	f := accessPath{
 		entryKey:   k.entryKey,
 		severity:   remaining.Listed,
 		isNotice:   true,

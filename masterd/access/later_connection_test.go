@@ -20,14 +20,14 @@ func TestG4DismissalCoversNoLaterUnidentifiedConnection(t *testing.T) {
 	first := both
 	first.Logins.Connections, first.Logins.Unfinished = both.Logins.Connections[:1], both.Logins.Connections[1:]
 
-	isShown := func() bool { return slices.ContainsFunc(w.list(), isDoubtful) }
+	isShown := func() bool { return slices.ContainsFunc(w.list(), isUncertain) }
 	for i, report := range []rpc.AccessReport{first, both} {
-		if w.surveyWith(report); !isShown() {
+		if w.scanWith(report); !isShown() {
 			t.Fatalf("connection %d is not listed: %s", i+1, summarize(w.list()))
 		}
 
 		for _, e := range w.list() {
-			if isDoubtful(e) {
+			if isUncertain(e) {
 				w.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: append([]string{e.ID}, e.Causes...)})
 			}
 		}
@@ -37,4 +37,4 @@ func TestG4DismissalCoversNoLaterUnidentifiedConnection(t *testing.T) {
 	}
 }
 
-func isDoubtful(e remaining.Entry) bool { return e.Reason == remaining.Unidentified }
+func isUncertain(e remaining.Entry) bool { return e.Reason == remaining.Unidentified }

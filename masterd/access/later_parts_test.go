@@ -147,7 +147,7 @@ func TestG4DismissalOfAccountCoversOnlyShownKeys(t *testing.T) {
 	var found rpc.KeySearch
 	for _, key := range []string{"bob", "laptop"} {
 		found.Accounts = append(found.Accounts, rpc.AccountKey{Account: "deploy", Key: makeFingerprint(key), File: "/keys", Privilege: "group sudo"})
-		w.surveyWith(reportSearch(found))
+		w.scanWith(reportSearch(found))
 		w.wantList(t, "with the key "+key, "bob ssh-key node4 other-account waiting")
 
 		w.dismissEntries(w.list())

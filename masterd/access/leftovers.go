@@ -69,7 +69,7 @@ func (m *member) checkLeftovers() {
 func (m *member) checkUnknownSessions() {
 	for _, l := range m.heard.Report.Logins.Unknown {
 		cause := m.identifySession(l.Session)
-		for _, k := range m.selectDoubtfulKeys(m.pending, cause, m.heard.Report.refusedSessions[l.Session]) {
+		for _, k := range m.selectUncertainKeys(m.pending, cause, m.heard.Report.refusedSessions[l.Session]) {
 			m.addLeftover(k, l, remaining.Unidentified, cause,
 				adviseStop(m.node.Name, l).WithCondition("if you know that no colleague needs the processes"),
 				adviseDismissal("or once for all people, if they may stay"))

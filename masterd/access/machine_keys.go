@@ -118,7 +118,7 @@ func (s rootKeySearch) findOtherOwner(k rootAccountKey, address netip.Addr) *sta
 	return s.owners[address]
 }
 
-func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.RootKey) exposure {
+func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.RootKey) accessPath {
 	f := k.placeOn(n, remaining.SSHKey, "")
 	f.setExpiry(line.Expires, s.Clocks.FindMargin(n.UUID))
 	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
@@ -206,7 +206,7 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 // placeKey is like k.placeOn, but marks a connection as dismissed if the administrator has dismissed
 // the line that admits it. A machine that may keep its access would otherwise cause a warning whenever
 // it logs in.
-func (s rootKeySearch) placeKey(k rootAccountKey, n *state.Node, credential remaining.Credential, account string) exposure {
+func (s rootKeySearch) placeKey(k rootAccountKey, n *state.Node, credential remaining.Credential, account string) accessPath {
 	f := k.placeOn(n, credential, account)
 	if credential == remaining.Connection {
 		f.cause = s.findDismissedLine(k, n, account)
@@ -224,11 +224,11 @@ func (s rootKeySearch) findDismissedLine(k rootAccountKey, n *state.Node, accoun
 			continue
 		}
 
-		if id := computeID([]exposure{other.placeOn(n, remaining.SSHKey, account)}); s.dismissed[id] {
+		if id := computeID([]accessPath{other.placeOn(n, remaining.SSHKey, account)}); s.dismissed[id] {
 			return id
 		}
 
-		id := computeID([]exposure{other.placeInMap()})
+		id := computeID([]accessPath{other.placeInMap()})
 		if account == "" && s.dismissed[id] && s.State.GivesKey(n.UUID, k.fingerprint) {
 			return id
 		}
@@ -246,7 +246,7 @@ func (k rootAccountKey) adviseDismissal() finding.Remedy {
 
 // placeOn returns a record which states that key k gives access to the given account on node n. An
 // empty account name means root.
-func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
+func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, account string) accessPath {
 	f := k.describeAccess(credential, account)
 	f.node = n.UUID
 	f.name = n.Name
@@ -256,13 +256,13 @@ func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, 
 // describeAccess returns a record of the access that key k gives to account, without a node. Each pair
 // of key and account gets its own entry in the list of remaining access, so that the administrator can
 // dismiss the pairs separately.
-func (k rootAccountKey) describeAccess(credential remaining.Credential, account string) exposure {
+func (k rootAccountKey) describeAccess(credential remaining.Credential, account string) accessPath {
 	qualifier := " " + k.fingerprint
 	if account != "" {
 		qualifier += " " + account
 	}
 
-	return exposure{
+	return accessPath{
 		entryKey: entryKey{
 			holder:    remaining.Holder{Kind: remaining.Node, Name: string(k.name)},
 			reason:    remaining.MachineKey,

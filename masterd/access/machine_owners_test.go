@@ -30,7 +30,7 @@ func (w *world) addAsNode4(id, address int) {
 	n.Record = record.ID
 	n.Addresses = statetest.Node(address).Addresses
 
-	w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	w.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: record})
 	w.Do(state.KindNodeAdmit, n)
 	w.storeMachineKey("image", id)
 }

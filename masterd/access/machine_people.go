@@ -61,7 +61,7 @@ func (s rootKeySearch) listOpenedNodes(k rootAccountKey, p *candmap.Person) (nam
 
 // describeKeyOfPerson returns a record which states that the machine with key k can log in to nodes as
 // the person p.
-func (s rootKeySearch) describeKeyOfPerson(k rootAccountKey, p *candmap.Person, nodes []cluster.Name) exposure {
+func (s rootKeySearch) describeKeyOfPerson(k rootAccountKey, p *candmap.Person, nodes []cluster.Name) accessPath {
 	f := k.placeInMap()
 	f.nodes = nodes
 	f.people = []string{p.Name}
@@ -95,6 +95,6 @@ func (a *assessment) adviseKeyRemoval(name, fingerprint string) finding.Remedy {
 
 // placeInMap returns a record which states that Rolekey's own lines admit key k. The record concerns no
 // single node. Its ID does not depend on the person's name, so a dismissal outlasts a rename.
-func (k rootAccountKey) placeInMap() exposure {
+func (k rootAccountKey) placeInMap() accessPath {
 	return k.describeAccess(remaining.SSHKey, "")
 }

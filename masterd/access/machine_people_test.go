@@ -105,9 +105,9 @@ func TestKeyOfAdministratorMustAdmitMachine(t *testing.T) {
 	own, other := statetest.Node(4).Addresses[0], statetest.Node(2).Addresses[0]
 
 	for name, c := range map[string]struct {
-		edit       func(*state.Admin)
-		want       string
-		isDoubtful bool
+		edit        func(*state.Admin)
+		want        string
+		isUncertain bool
 	}{
 		"its node":               {from(2, 4), keyOf4InMap, false},
 		"another node":           {from(2), "", false},
@@ -118,8 +118,8 @@ func TestKeyOfAdministratorMustAdmitMachine(t *testing.T) {
 	} {
 		w.give("bob", c.edit)
 		for _, e := range w.wantMachineEntries(t, name, c.want) {
-			if strings.Contains(e.Detail, "none of the machine's known addresses") != c.isDoubtful {
-				t.Errorf("%s: got %q; want a doubt: %t", name, e.Detail, c.isDoubtful)
+			if strings.Contains(e.Detail, "none of the machine's known addresses") != c.isUncertain {
+				t.Errorf("%s: got %q; want a doubt: %t", name, e.Detail, c.isUncertain)
 			}
 		}
 	}

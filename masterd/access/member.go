@@ -24,8 +24,8 @@ type member struct {
 	// access report. A key's absence from that report is evidence only if this field covers the key.
 	//
 	// If the node has acknowledged a map, both fields are capped at that map's version.
-	cleared  state.Clearance
-	reported state.Clearance
+	cleared  state.CompletedRevocations
+	reported state.CompletedRevocations
 
 	pending  []*state.RevokedKey // revocations that are not yet recorded as complete on the node
 	narrowed []*narrowedKey      // restrictions of a key's source addresses (--from) that are still pending on the node
@@ -35,13 +35,13 @@ type member struct {
 	// node again. Access in the second field is only shown to the user. Such access concerns an
 	// unprivileged account, a routinely renewed key, another machine's own SSH key, or a dismissed
 	// cause, which only a summary mentions.
-	exposures []exposure
-	listed    []exposure
+	accessPaths []accessPath
+	listed      []accessPath
 
-	doubts map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxUnidentified
+	uncertainties map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxUnidentified
 
-	sighted    []remaining.Sighting // access that the last report shows
-	unanswered []remaining.Sighting // access that earlier reports showed and that was not checked again
+	sighted    []remaining.ReportedAccess // access that the last report shows
+	unanswered []remaining.ReportedAccess // access that earlier reports showed and that was not checked again
 
 	assumedRevoked []string // fingerprints of keys to treat as revoked even if valid; see examineMachine
 }
@@ -77,7 +77,7 @@ func (a *assessment) examineNode(n *state.Node) *member {
 	}
 
 	m.checkRootKeys(a.getRootKeySearch())
-	m.noteSightings()
+	m.noteReportedAccess()
 	m.checkUnanswered()
 	return m
 }
@@ -86,12 +86,12 @@ func (a *assessment) examineNode(n *state.Node) *member {
 // back to an older map, the revocations after that map are treated as not enforced, even if the node
 // had confirmed them.
 func (a *assessment) describeMember(n *state.Node) *member {
-	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStoredClearance(n.UUID)}
+	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStoredCompletion(n.UUID)}
 
 	r := m.heard.Report
 	hasValidReport := r != nil && m.isAckValid()
 	if hasValidReport {
-		m.reported = state.Clearance{Version: r.enforced, Time: r.Time.Add(a.Clocks.Lead)}
+		m.reported = state.CompletedRevocations{Version: r.enforced, Time: r.Time.Add(a.Clocks.Lead)}
 		if r.Time.After(a.Now.Add(clocks.MaxAllowance)) {
 			// The report is dated in the future, so the master's clock has been set back since. Do not
 			// trust the report's time.
@@ -147,7 +147,7 @@ func (m *member) hasNothingToConfirm(k *state.RevokedKey) bool {
 //
 // If the administrator has dismissed the cause of f, such as the session concerned, f goes into
 // m.listed instead. The revocation can then complete.
-func (m *member) add(f exposure) {
+func (m *member) add(f accessPath) {
 	f.node = m.node.UUID
 	f.name = m.node.Name
 	f.hasNodeSeverity = f.severity == ""
@@ -155,12 +155,12 @@ func (m *member) add(f exposure) {
 	if m.dismissed[f.cause] {
 		m.listed = append(m.listed, f)
 	} else {
-		m.exposures = append(m.exposures, f)
+		m.accessPaths = append(m.accessPaths, f)
 	}
 }
 
 func (m *member) addEntries(out entries) {
-	for _, f := range slices.Concat(m.exposures, m.listed) {
+	for _, f := range slices.Concat(m.accessPaths, m.listed) {
 		out.add(f)
 	}
 }
@@ -181,7 +181,7 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 
 // addListed records f with the lowest severity, Listed. Unlike with add, f does not keep the revocation
 // from being completed on the node.
-func (m *member) addListed(f exposure) {
+func (m *member) addListed(f accessPath) {
 	f.node = m.node.UUID
 	f.name = m.node.Name
 	f.severity = remaining.Listed

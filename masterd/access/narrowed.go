@@ -77,7 +77,7 @@ func (m *member) checkNarrowedKeys() {
 
 		if !m.hasEnforced(l.key) {
 			m.addUnconfirmed(l.key, m.awaitsConfirmation(m.node, l.key))
-			f := &m.exposures[len(m.exposures)-1]
+			f := &m.accessPaths[len(m.accessPaths)-1]
 			f.detail = l.describeExcess() + "; " + f.detail
 			continue
 		}

@@ -33,7 +33,7 @@ func (a *assessment) addNarrowedCertificates(out entries) {
 	for _, n := range a.listNarrowed() {
 		node := a.State.NameOf(n.Node)
 		taken := safetext.JoinItems(grants.DescribeRights(n.Taken), maxNames, ", ")
-		f := exposure{
+		f := accessPath{
 			entryKey: entryKey{
 				holder:    remaining.Holder{Kind: remaining.Node, Name: string(node)},
 				reason:    remaining.NarrowedCertificate,

@@ -30,7 +30,7 @@ func addKnownPasswords(out entries, s *state.State, now time.Time) {
 	}
 }
 
-func describeKnownPassword(u state.RAPIUser, cause revocation) exposure {
+func describeKnownPassword(u state.RAPIUser, cause revocation) accessPath {
 	severity := remaining.Listed
 	if u.Permission.Allows(cluster.PermissionWrite) {
 		severity = remaining.Waiting
@@ -38,7 +38,7 @@ func describeKnownPassword(u state.RAPIUser, cause revocation) exposure {
 
 	name := safetext.QuoteWord(u.Name)
 	replace := finding.RunInCluster("gnt-cluster rapi-user passwd " + name).WithCondition("to set a new password")
-	return exposure{
+	return accessPath{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Person, Name: u.SetBy},
 			reason: remaining.KnownPassword,

@@ -15,13 +15,13 @@ import (
 
 // Prover lets a job check that a node or a person has lost access. The master implements it.
 type Prover interface {
-	// SurveyPeople is like [Lister.RefreshRemaining], but also makes the nodes test the revoked keys of
+	// ScanPeople is like [Lister.RefreshRemaining], but also makes the nodes test the revoked keys of
 	// the given people against sshd again.
-	SurveyPeople(ctx context.Context, people []string) remaining.List
+	ScanPeople(ctx context.Context, people []string) remaining.List
 
-	// SurveyNodes requests new access reports from all nodes except the given ones. It does not wait
+	// ScanNodes requests new access reports from all nodes except the given ones. It does not wait
 	// for nodes that are known to be unresponsive.
-	SurveyNodes(ctx context.Context, except []cluster.NodeID)
+	ScanNodes(ctx context.Context, except []cluster.NodeID)
 
 	// ProveLoss calls the function [ProveLoss] with the reports that the master already has.
 	ProveLoss(Loss) Proof
@@ -33,9 +33,9 @@ type Prover interface {
 
 // Loss identifies a node that has lost its role by being demoted, drained, set offline or removed.
 type Loss struct {
-	Node     cluster.NodeID
-	Name     cluster.Name
-	Surveyed time.Time // reports requested before this time are not accepted as evidence
+	Node    cluster.NodeID
+	Name    cluster.Name
+	Scanned time.Time // reports requested before this time are not accepted as evidence
 
 	// Secrets names the secrets of the node's grants, if the node was removed. Below
 	// state.LevelKnownKeys, the state has no record of them after the removal.
@@ -205,7 +205,7 @@ func (p *prover) findCredentials() {
 func (p *prover) findReport(m *member) *Report {
 	r := m.heard.Report
 	isUnreported := func(k *state.RevokedKey) bool { return k.Version.Newer(m.reported.Version) }
-	isEvidence := r != nil && !r.Time.Before(p.Surveyed) && !slices.ContainsFunc(p.revoked, isUnreported)
+	isEvidence := r != nil && !r.Time.Before(p.Scanned) && !slices.ContainsFunc(p.revoked, isUnreported)
 	if !isEvidence {
 		return nil
 	}

@@ -91,7 +91,7 @@ func TestG4ProofFindsKeysWithoutTheMap(t *testing.T) {
 func TestG4ReportBeforeRevocationIsNoEvidence(t *testing.T) {
 	p := prover{revoked: []*state.RevokedKey{{Version: cluster.Version{Epoch: 1, Version: 5}}}}
 	for version, want := range map[uint64]bool{4: false, 5: true, 6: true} {
-		m := &member{heard: Node{Report: &Report{}}, reported: state.Clearance{Version: cluster.Version{Epoch: 1, Version: version}}}
+		m := &member{heard: Node{Report: &Report{}}, reported: state.CompletedRevocations{Version: cluster.Version{Epoch: 1, Version: version}}}
 		if got := p.findReport(m) != nil; got != want {
 			t.Errorf("a report under map %d: got evidence %t, want %t", version, got, want)
 		}
@@ -102,7 +102,7 @@ func TestG4SecretsThatAFormerCandidateKnows(t *testing.T) {
 	const ca, secret = "the key of CA db", "the secret token"
 	lost := statetest.Epoch
 	blameOther := func(p *prover) { p.State.Grants.Authorities[0].Rotation.Lost[0].Node = statetest.ID(2) }
-	clearExposure := func(p *prover) { p.State.Grants.Values[0].Exposed = time.Time{} }
+	clearAccessPath := func(p *prover) { p.State.Grants.Values[0].Exposed = time.Time{} }
 
 	for name, c := range map[string]struct {
 		edit func(*prover)
@@ -117,7 +117,7 @@ func TestG4SecretsThatAFormerCandidateKnows(t *testing.T) {
 		"no recorded rotation":   {func(p *prover) { p.State.Grants.Authorities[0].Rotation = nil }, []string{ca, secret}},
 		"no recorded authority":  {func(p *prover) { p.State.Grants.Authorities = nil }, []string{ca, secret}},
 		"a file":                 {func(p *prover) { p.State.Grants.Values[0].Kind = state.ValueFile }, []string{ca}},
-		"an unexposed secret":    {clearExposure, []string{ca}},
+		"an unexposed secret":    {clearAccessPath, []string{ca}},
 		"changed in that second": {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Millisecond) }, []string{ca, secret}},
 		"changed later":          {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Second) }, []string{ca}},
 	} {

@@ -17,7 +17,7 @@ import (
 type demotion struct {
 	*world
 	key      cluster.SSHKey
-	surveyed time.Time
+	scanned  time.Time
 	rootKeys map[cluster.NodeID]RootKeys
 }
 
@@ -26,7 +26,7 @@ func newDemotion(t *testing.T, reach cluster.SSHReach) *demotion {
 	w.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHReach: &reach}})
 	d := &demotion{world: w, key: w.S.Node(statetest.ID(3)).Keys.SSH[0], rootKeys: map[cluster.NodeID]RootKeys{statetest.ID(3): {Complete: true}}}
 	w.setFlags(3, state.FlagPatch{MasterCandidate: new(false)})
-	d.surveyed = w.Now
+	d.scanned = w.Now
 	for _, i := range []int{1, 2, 4} {
 		d.answer(i, func(*rpc.AccessReport) {})
 	}
@@ -44,7 +44,7 @@ func (d *demotion) prove(t *testing.T) (receipt, summary string, opensRoot bool)
 	t.Helper()
 	in := d.observe()
 	in.RootKeys = d.rootKeys
-	proof := ProveLoss(in, Loss{Node: statetest.ID(3), Name: statetest.Name(3), Surveyed: d.surveyed})
+	proof := ProveLoss(in, Loss{Node: statetest.ID(3), Name: statetest.Name(3), Scanned: d.scanned})
 	summary, ok := strings.CutPrefix(proof.Findings.SelectCode(remaining.CodeSummary)[0].Text, "Remaining access of node3.lab.test: ")
 	if isUnchecked := len(proof.Findings.SelectCode(remaining.CodeNotChecked)) > 0; !ok || proof.Findings.LeavesOpen() || isUnchecked != strings.Contains(summary, "not checked") {
 		t.Errorf("findings: %+v", proof.Findings)
@@ -120,12 +120,12 @@ func TestG4ProofOfDemotion(t *testing.T) {
 			allButOne + " (not checked on 1)", unchecked + "a node without a complete report (node4)", false,
 		},
 		"no report in time": {
-			func(d *demotion) { d.surveyed = d.surveyed.Add(time.Hour) },
+			func(d *demotion) { d.scanned = d.scanned.Add(time.Hour) },
 			"3 of 3 nodes refuse its certificate (its SSH key was not checked on 3)",
 			unchecked + "a node without a complete report (node1, node2, node4)", false,
 		},
 		"a report from before the survey": {
-			func(d *demotion) { d.edit(4, func(n *Node) { n.Report.Time = d.surveyed.Add(-time.Second) }) },
+			func(d *demotion) { d.edit(4, func(n *Node) { n.Report.Time = d.scanned.Add(-time.Second) }) },
 			allButOne + " (not checked on 1)", unchecked + "a node without a complete report (node4)", false,
 		},
 		"a node that has not confirmed": {

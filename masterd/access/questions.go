@@ -50,7 +50,7 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	a := newAssessment(in)
 	out := map[cluster.NodeID]Questions{}
 	if in.NeedsReports() {
-		newest := a.roundDownClearance(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
+		newest := a.roundDownCompletion(state.CompletedRevocations{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {
 			if q := a.examineNode(n).planReport(newest); q.Report {
 				out[id] = q
@@ -79,12 +79,12 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 // planReport determines whether the master needs a new access report from the node, and why. The
 // parameter newest must cover all revocations so far. A failed or missing check is normally a
 // reason for another request, but not if the node is set offline.
-func (m *member) planReport(newest state.Clearance) (q Questions) {
+func (m *member) planReport(newest state.CompletedRevocations) (q Questions) {
 	r := m.heard.Report
 	q.Fresh = r == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
 
 	mayRetry := !m.node.Flags.Offline
-	hasEntry := slices.ContainsFunc(m.exposures, func(f exposure) bool { return mayRetry || !f.isUnanswered })
+	hasEntry := slices.ContainsFunc(m.accessPaths, func(f accessPath) bool { return mayRetry || !f.isUnanswered })
 	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete() || m.missesMachineKeys())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 

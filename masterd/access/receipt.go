@@ -101,16 +101,16 @@ func (p *prover) countNode(m *member) {
 		p.ended += min(max(r.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}
 
-	mayLogIn := func(f exposure) bool {
+	mayLogIn := func(f accessPath) bool {
 		isKeyForRoot := f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount
 		return isKeyForRoot && slices.Contains(p.revoked, f.record)
 	}
 	isChecked := len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey)
-	isSeen := func(f exposure) bool { return mayLogIn(f) && f.reason != remaining.Unknown }
+	isSeen := func(f accessPath) bool { return mayLogIn(f) && f.reason != remaining.Unknown }
 	switch {
-	case slices.ContainsFunc(m.exposures, isSeen):
+	case slices.ContainsFunc(m.accessPaths, isSeen):
 		p.acceptKey++
-	case isChecked && !slices.ContainsFunc(m.exposures, mayLogIn):
+	case isChecked && !slices.ContainsFunc(m.accessPaths, mayLogIn):
 		p.refuseKey++
 	}
 }

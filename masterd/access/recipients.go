@@ -41,7 +41,7 @@ func (a *assessment) addRevokedRecipients(out entries) {
 			}
 		}
 
-		f := exposure{
+		f := accessPath{
 			entryKey:   entryKey{holder: login.Holder, reason: remaining.StillRecipient, class: remaining.RecipientKey, qualifier: fingerprints[i]},
 			severity:   remaining.Waiting,
 			credential: remaining.RecipientKey,
@@ -55,7 +55,7 @@ func (a *assessment) addRevokedRecipients(out entries) {
 
 // explainRecipient sets the text and the remedies of f, which is about the recipient r. isRevoked is
 // false if the login with r's key has only expired or is suspended.
-func (a *assessment) explainRecipient(f *exposure, r state.Recipient, isRevoked bool) {
+func (a *assessment) explainRecipient(f *accessPath, r state.Recipient, isRevoked bool) {
 	newUnlockKey := finding.RunInCluster("gnt-cluster unlock-key new")
 	if slices.Contains(a.State.Lock.Kept, r) || (isRevoked && a.State.NeedsRevokedRecipients(a.Now)) {
 		f.detail = "the key still unlocks the master candidates, because no other key could"

@@ -82,8 +82,8 @@ func (a *assessment) addReturned(out entries) {
 
 // describeKeptFiles returns a record which states that node n still has the files of revoked grants. A
 // node keeps such files after a cluster recovery, because it may have the only copy of a newer secret.
-func (a *assessment) describeKeptFiles(n *state.Node) exposure {
-	return exposure{
+func (a *assessment) describeKeptFiles(n *state.Node) accessPath {
+	return accessPath{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
 			node:   n.UUID,
@@ -103,9 +103,9 @@ func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 	}
 }
 
-func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) exposure {
+func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) accessPath {
 	holder := remaining.Holder{Kind: remaining.HolderKind(r.Kind.Holder()), Name: a.State.NameHolder(r)}
-	f := exposure{
+	f := accessPath{
 		entryKey:   entryKey{holder: holder, reason: remaining.Recovered, class: credential},
 		severity:   remaining.Open,
 		credential: credential,
@@ -144,7 +144,7 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 // responded since the last recovery. They may have maps with revocations that the recovery undid.
 func (a *assessment) addUnheard(out entries) {
 	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey:   entryKey{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey},
 			severity:   remaining.Listed,
 			credential: remaining.SSHKey,
@@ -169,7 +169,7 @@ func (a *assessment) addUnconfirmedRestore(out entries) {
 	r := a.State.Recovered
 	isUnconfirmed := r != nil && r.Unconfirmed.Epoch != 0
 	if isUnconfirmed {
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey:   entryKey{holder: remaining.Restore, reason: remaining.Recovered, class: remaining.SSHKey},
 			severity:   remaining.Listed,
 			credential: remaining.SSHKey,

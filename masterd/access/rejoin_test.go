@@ -50,6 +50,6 @@ func (w *world) rejoinLastNode() {
 	record.Node, n.Node, n.Record = statetest.ID(5), statetest.ID(5), record.ID
 	n.Server, n.Identity = statetest.Node(5).Server, statetest.Node(5).Identity
 	n.ServerCert, n.IdentityCert = statetest.Node(5).ServerCert, statetest.Node(5).IdentityCert
-	w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	w.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: record})
 	w.Do(state.KindNodeAdmit, n)
 }

@@ -98,7 +98,7 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
 		return finding.RunInCluster(formatCommand("gnt-cluster admin remove"))
-	case !k.Ends.IsZero():
+	case !k.ScheduledExpiry.IsZero():
 		// The key has expired but is still in the map, so the option would work only together with a
 		// removal.
 		return finding.Remedy{}

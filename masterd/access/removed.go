@@ -15,7 +15,7 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 	if a.dismissed[remaining.IdentifyMachine(m.Node)] {
 		return
 	}
-	a.addSightingsOnMachine(out, m)
+	a.addReportedAccessOnMachine(out, m)
 
 	acceptsPeople := len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People)
 	if acceptsPeople {
@@ -51,8 +51,8 @@ func findHolder(k *state.RevokedKey) state.Installation {
 
 // describeMachine returns a record of the remaining access on the removed machine m. Such a machine
 // still accepts the SSH keys in the last map that it received.
-func describeMachine(m *state.RemovedMachine) exposure {
-	return exposure{
+func describeMachine(m *state.RemovedMachine) accessPath {
+	return accessPath{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)},
 			reason: remaining.RemovedMachine,
@@ -97,12 +97,12 @@ func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *st
 // findRevocationTime returns when the revocation of k took effect: the time of the map that recorded
 // it, or the key's --until if that is later.
 func findRevocationTime(k *state.RevokedKey) time.Time {
-	return slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{k.Time, k.ScheduledExpiry}, time.Time.Compare)
 }
 
 // placeOnMachine returns f with the fields filled in that depend on the removed machine m: the node,
 // severity, remedies and cause, and the expiry adjusted for m's clock.
-func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
+func (a *assessment) placeOnMachine(m *state.RemovedMachine, f accessPath) accessPath {
 	f.node = m.Node
 	f.name = m.Name
 	f.severity = remaining.Listed

@@ -16,7 +16,7 @@ import (
 // report if this master has that report. Otherwise it uses the observations that are saved in the
 // replicated state.
 //
-// Callers must read the result only through its listSightings method. The result's field exposures
+// Callers must read the result only through its listReportedAccess method. The result's field exposures
 // contains remedies that work only for a node that is still in the cluster.
 func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	r := a.Nodes[machine.Node].Report
@@ -28,7 +28,7 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	m.heard.KeyFiles = a.Nodes[machine.Node].KeyFiles
 
 	if r != nil {
-		m.reported = state.Clearance{Version: r.enforced, Time: r.Time}
+		m.reported = state.CompletedRevocations{Version: r.enforced, Time: r.Time}
 		for _, fingerprint := range machine.Keys {
 			if k := m.findSSHKey(fingerprint); k != nil {
 				m.pending = append(m.pending, k)
@@ -53,28 +53,28 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 		m.checkOffers()
 	}
 
-	m.noteSightings()
+	m.noteReportedAccess()
 	m.noteSource()
 	m.unanswered = m.listUnanswered()
 	return m
 }
 
-// addSightingsOnMachine records the access that was last seen on a removed machine, such as
+// addReportedAccessOnMachine records the access that was last seen on a removed machine, such as
 // hand-written authorized_keys lines. Such access does not end when Rolekey's own lines on the machine
 // expire.
 //
 // In the list of remaining access, this access is merged into the key owner's entry for the machine. If
 // the access has no expiry, the whole entry is shown without an expiry date.
-func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMachine) {
+func (a *assessment) addReportedAccessOnMachine(out entries, machine *state.RemovedMachine) {
 	m := a.examineMachine(machine)
 	routine := sync.OnceValue(a.indexRoutineKeys)
-	var all []exposure
-	for _, s := range m.listSightings() {
+	var all []accessPath
+	for _, s := range m.listReportedAccess() {
 		if s.Credential == remaining.Connection && routine()[m.findSSHKey(s.Key)] {
 			continue // a routine renewal leaves the connections of the old key open on purpose
 		}
 
-		all = append(all, m.restoreExposures(s)...)
+		all = append(all, m.restoreAccessPaths(s)...)
 		if s.Reason == remaining.OtherSource {
 			all = append(all, a.describeSourceOnMachine(machine, s.Cause)...)
 		}
@@ -123,7 +123,7 @@ func (a *assessment) adviseClosing(machine *state.RemovedMachine) finding.Remedy
 // describeSourceOnMachine handles a removed machine whose sshd had an additional source of keys, such
 // as an AuthorizedKeysCommand. That source may still contain people's revoked SSH keys. The result has
 // one record of possible access for each such key.
-func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, cause string) (list []exposure) {
+func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, cause string) (list []accessPath) {
 	for _, k := range a.selectKeysOf(machine.Node, a.keys) {
 		wasGiven := !k.Version.Newer(machine.Version) || slices.Contains(machine.Keys, k.Fingerprint)
 		if isPersonalSSHKey(k) && wasGiven {
@@ -151,7 +151,7 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	isUnchecked := func(e remaining.Entry) bool {
 		return e.Holder.Kind == remaining.Person && slices.ContainsFunc(e.Keys, func(key string) bool { return isOfPerson[key] })
 	}
-	isUnknown := func(s remaining.Sighting) bool { return s.Reason == remaining.Unknown }
+	isUnknown := func(s remaining.ReportedAccess) bool { return s.Reason == remaining.Unknown }
 
 	for i := range a.Revocations.Machines {
 		machine := &a.Revocations.Machines[i]
@@ -159,7 +159,7 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 		if len(list) == 0 || len(keys) == 0 {
 			continue
 		}
-		if slices.ContainsFunc(list, isUnchecked) || slices.ContainsFunc(a.examineMachine(machine).listSightings(), isUnknown) {
+		if slices.ContainsFunc(list, isUnchecked) || slices.ContainsFunc(a.examineMachine(machine).listReportedAccess(), isUnknown) {
 			all.notePlace(gapRemoved, gapPlace{node: machine.Name})
 		}
 	}

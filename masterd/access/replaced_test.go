@@ -41,7 +41,7 @@ func TestG4EachMachineOfANodeIsDismissedSeparately(t *testing.T) {
 func TestReaddWithoutRecord(t *testing.T) {
 	for name, c := range map[string]struct{ level, address int }{
 		"at the same address":             {remaining.LevelReplaced, 4},
-		"level 11 stores what 0.7.0 does": {remaining.LevelSightings, 9},
+		"level 11 stores what 0.7.0 does": {remaining.LevelReportedAccess, 9},
 	} {
 		w := newWorld(t, c.level)
 		w.readd(4, c.address)

@@ -93,8 +93,8 @@ type Report struct {
 	Written []cluster.SSHKey
 
 	// Earlier holds the access that had been seen on the node before this report arrived; see
-	// [SightingsFunc].
-	Earlier []remaining.Sighting
+	// [ReportedAccessFunc].
+	Earlier []remaining.ReportedAccess
 
 	// Named holds the fingerprints of the keys that the master explicitly asked the node to test
 	// against sshd.
@@ -109,11 +109,11 @@ type Report struct {
 
 	// refused records, for each connection, which revoked keys sshd is known to have been refusing when
 	// the connection began.
-	refused map[connection]state.Clearance
+	refused map[connection]state.CompletedRevocations
 
 	// refusedSessions is like refused, for leftover sessions whose key is unknown. It is indexed by
 	// session ID.
-	refusedSessions map[string]state.Clearance
+	refusedSessions map[string]state.CompletedRevocations
 }
 
 // connection identifies an SSH connection across reports without relying on clocks.
@@ -130,7 +130,7 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 		AccessReport: limitReport(reply),
 		Time:         asked,
 		isSearchCut:  exceedsLimits(reply.Search),
-		refused:      map[connection]state.Clearance{},
+		refused:      map[connection]state.CompletedRevocations{},
 	}
 
 	last := before.Report
@@ -165,13 +165,13 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 // A session that r does not list is assumed to have begun after r, so the refused keys are ruled out.
 // This does not apply if r has an unfinished login or a connection with an unknown key, because the
 // session may stem from either. Nor does it apply if r.Search is nil.
-func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
+func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.CompletedRevocations) map[string]state.CompletedRevocations {
 	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
 	mayMissKeys := r.Search == nil ||
 		len(r.Logins.Unfinished) > 0 ||
 		slices.ContainsFunc(r.Logins.Connections, isInexact)
 	if mayMissKeys {
-		since = state.Clearance{}
+		since = state.CompletedRevocations{}
 	}
 
 	since.Except = slices.Clone(since.Except)
@@ -184,7 +184,7 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 		since.Except = append(since.Except, l.Key)
 	}
 
-	refused := map[string]state.Clearance{}
+	refused := map[string]state.CompletedRevocations{}
 	for _, l := range next {
 		refused[l.Session] = since
 		wasReported := slices.ContainsFunc(r.Logins.Unknown, func(o rpc.Leftover) bool {
@@ -237,13 +237,13 @@ func (r *Report) DropRefusals(keys []string) {
 // listRefused returns a Clearance that covers the revoked keys which sshd was refusing at the time of
 // r, and which therefore cannot have opened a later connection. The result covers nothing if r is
 // inconclusive.
-func (r *Report) listRefused() state.Clearance {
+func (r *Report) listRefused() state.CompletedRevocations {
 	isInconclusive := r.hasProblems() || len(r.RootKeys.Shared) > 0
 	if isInconclusive {
-		return state.Clearance{}
+		return state.CompletedRevocations{}
 	}
 
-	c := state.Clearance{Version: r.enforced, Time: r.Time}
+	c := state.CompletedRevocations{Version: r.enforced, Time: r.Time}
 	for _, line := range r.RootKeys.Keys {
 		if !line.Refuses {
 			c.Except = append(c.Except, sshkeys.Fingerprint(line.Key))

@@ -15,8 +15,8 @@ func (m *member) checkOffers() {
 	routine := sync.OnceValue(m.indexRoutineKeys)
 	for _, o := range m.heard.Report.ListUnexplainedOffers() {
 		k := m.findSSHKey(o.Key)
-		isExplained := func(f exposure) bool { return f.record == k && f.credential == remaining.SSHKey }
-		needsEntry := k != nil && m.reported.Covers(k) && !slices.ContainsFunc(m.exposures, isExplained)
+		isExplained := func(f accessPath) bool { return f.record == k && f.credential == remaining.SSHKey }
+		needsEntry := k != nil && m.reported.Covers(k) && !slices.ContainsFunc(m.accessPaths, isExplained)
 		if !needsEntry {
 			continue
 		}
@@ -97,7 +97,7 @@ func classifyAccountKey(a rpc.AccountKey) (credential remaining.Credential, advi
 //
 // The severity Waiting in f means that the account can become root. In that case, placeInAccount also
 // sets f.cause to an ID by which the administrator can dismiss this key in this account.
-func (m *member) placeInAccount(f *exposure, account string) {
+func (m *member) placeInAccount(f *accessPath, account string) {
 	f.account = account
 	f.qualifier = " " + account
 	if f.severity == remaining.Waiting {

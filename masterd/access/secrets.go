@@ -25,7 +25,7 @@ func (in Input) addKnownRoots(out entries) {
 			continue
 		}
 
-		out.add(exposure{
+		out.add(accessPath{
 			entryKey: entryKey{
 				holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority},
 				reason: remaining.KnownRoot,
@@ -93,8 +93,8 @@ func describeSecretEntry(name string) entryKey {
 // The ID in the list of remaining access depends only on the secret's name and on the time at which the
 // secret was exposed. So if the administrator dismisses that ID, the dismissal stays valid when the
 // secret gets a new value.
-func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) exposure {
-	return exposure{
+func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) accessPath {
+	return accessPath{
 		entryKey:   describeSecretEntry(name),
 		severity:   remaining.Listed,
 		credential: remaining.SecretValue,

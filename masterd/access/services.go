@@ -136,7 +136,7 @@ func (c crlReader) mayPredateRevocation() bool {
 
 // visitStaleServices calls visit for each service that may still accept revoked certificates because it
 // has not loaded the newest revocation list.
-func (a *assessment) visitStaleServices(visit func(exposure)) {
+func (a *assessment) visitStaleServices(visit func(accessPath)) {
 	for _, c := range a.listCRLReaders() {
 		if loading := a.judgeCRLReader(c); loading.KeepsFormerFiles() {
 			visit(a.markAsPart(c.describeStale(loading), c.item.Name))
@@ -186,9 +186,9 @@ func (a *assessment) findRevokedExpiries() map[string]time.Time {
 
 // describeStale returns the record for a service that may lack the newest revocation list. loading is
 // the reason.
-func (c crlReader) describeStale(loading restarts.Loading) exposure {
+func (c crlReader) describeStale(loading restarts.Loading) accessPath {
 	detail, remedies := c.explainStale(loading)
-	f := exposure{
+	f := accessPath{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Authority, Name: c.authority.Name},
 			node:   c.node.UUID,

@@ -20,37 +20,37 @@ import (
 // Limits on the sightings (records of access found on a node) that the state stores. If a key's
 // sighting does not fit, a later master reports the key as unknown or not checked.
 const (
-	maxAllSightings     = 8192
-	maxCommandSightings = 256 // limit per raft command, to stay well below state.MaxCommand
-	maxSightingDetail   = 240 // maximum length of Sighting.Detail in bytes
+	maxAllReportedAccess     = 8192
+	maxCommandReportedAccess = 256 // limit per raft command, to stay well below state.MaxCommand
+	maxReportedAccessDetail  = 240 // maximum length of Sighting.Detail in bytes
 )
 
-// SightingsFunc returns the access that has been seen on a node so far. The master calls the function
-// before replacing the node's report, and keeps the result in [Report.Earlier]. A SightingsFunc is not
+// ReportedAccessFunc returns the access that has been seen on a node so far. The master calls the function
+// before replacing the node's report, and keeps the result in [Report.Earlier]. A ReportedAccessFunc is not
 // safe for concurrent use.
-type SightingsFunc func(*state.Node, Node) []remaining.Sighting
+type ReportedAccessFunc func(*state.Node, Node) []remaining.ReportedAccess
 
-// MakeSightingsFunc returns a SightingsFunc that indexes the input once for all nodes.
-func MakeSightingsFunc(in Input) SightingsFunc {
+// MakeReportedAccessFunc returns a ReportedAccessFunc that indexes the input once for all nodes.
+func MakeReportedAccessFunc(in Input) ReportedAccessFunc {
 	assess := sync.OnceValue(func() *assessment {
 		in.Nodes = maps.Clone(in.Nodes)
 		return newAssessment(in)
 	})
-	return func(n *state.Node, heard Node) []remaining.Sighting {
+	return func(n *state.Node, heard Node) []remaining.ReportedAccess {
 		a := assess()
 		a.Nodes[n.UUID] = heard
-		return a.examineNode(cmp.Or(a.State.Node(n.UUID), n)).listSightings()
+		return a.examineNode(cmp.Or(a.State.Node(n.UUID), n)).listReportedAccess()
 	}
 }
 
-// listSightings returns the access that the node's last report shows. It adds the access from earlier
+// listReportedAccess returns the access that the node's last report shows. It adds the access from earlier
 // reports that has not been checked again.
 //
-// The result is cut to remaining.MaxSightings elements. The first to be dropped are the own SSH keys of
+// The result is cut to remaining.MaxReportedAccess elements. The first to be dropped are the own SSH keys of
 // machines that still have their role. Of all keys, those that allow new logins as root are dropped
 // last.
-func (m *member) listSightings() (list []remaining.Sighting) {
-	rank := func(s remaining.Sighting) int {
+func (m *member) listReportedAccess() (list []remaining.ReportedAccess) {
+	rank := func(s remaining.ReportedAccess) int {
 		switch {
 		case s.Key == "":
 			return 0
@@ -64,23 +64,23 @@ func (m *member) listSightings() (list []remaining.Sighting) {
 		return 1
 	}
 	all := slices.Concat(m.sighted, m.unanswered)
-	slices.SortStableFunc(all, func(a, b remaining.Sighting) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(all, func(a, b remaining.ReportedAccess) int { return rank(a) - rank(b) })
 
 	for _, s := range all {
-		if len(list) < remaining.MaxSightings && !m.dismissed[s.Cause] && !slices.ContainsFunc(list, s.Matches) {
-			s.Detail = safetext.Shorten(safetext.Line(s.Detail), maxSightingDetail)
+		if len(list) < remaining.MaxReportedAccess && !m.dismissed[s.Cause] && !slices.ContainsFunc(list, s.Matches) {
+			s.Detail = safetext.Shorten(safetext.Line(s.Detail), maxReportedAccessDetail)
 			list = append(list, s)
 		}
 	}
 	return list
 }
 
-// noteSightings fills m.sighted with the access that the checks have found in the node's report and
+// noteReportedAccess fills m.sighted with the access that the checks have found in the node's report and
 // that must be kept after this report is replaced.
-func (m *member) noteSightings() {
-	for _, f := range slices.Concat(m.exposures, m.listed) {
+func (m *member) noteReportedAccess() {
+	for _, f := range slices.Concat(m.accessPaths, m.listed) {
 		if f.isSighted() {
-			m.sighted = append(m.sighted, m.describeSighting(f))
+			m.sighted = append(m.sighted, m.describeReportedAccess(f))
 		}
 	}
 
@@ -93,7 +93,7 @@ func (m *member) noteSightings() {
 		m.noteSource()
 	}
 	if r.hasGap(fault.UncheckedConnection, "") {
-		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.Unknown, Credential: remaining.Connection})
+		m.sighted = append(m.sighted, remaining.ReportedAccess{Reason: remaining.Unknown, Credential: remaining.Connection})
 	}
 }
 
@@ -101,14 +101,14 @@ func (m *member) noteSightings() {
 // of keys, such as an AuthorizedKeysCommand.
 func (m *member) noteSource() {
 	if cause := m.heard.findSourceID(m.dismissed); cause != "" {
-		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
+		m.sighted = append(m.sighted, remaining.ReportedAccess{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
 	}
 }
 
 // isSighted reports whether the access f must be saved, so that it is still known after the node's
 // report is replaced. This applies to access that a node has actually observed and that outlasts both a
 // new map and the expiry of the map's lease.
-func (f exposure) isSighted() bool {
+func (f accessPath) isSighted() bool {
 	switch f.reason {
 	case remaining.UnmanagedLine, remaining.SSHDAccepts, remaining.OtherAccount, remaining.MachineKey:
 		return true
@@ -116,8 +116,8 @@ func (f exposure) isSighted() bool {
 	return len(f.keys) > 0 && (f.class == remaining.Connection || f.class == remaining.Process)
 }
 
-func (m *member) describeSighting(f exposure) remaining.Sighting {
-	s := remaining.Sighting{
+func (m *member) describeReportedAccess(f accessPath) remaining.ReportedAccess {
+	s := remaining.ReportedAccess{
 		Key:        f.keys[0],
 		Reason:     f.reason,
 		Credential: f.class,
@@ -130,7 +130,7 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 	}
 	if f.reason != remaining.OtherAccount {
 		// Store the ID by which this access can be dismissed. For access to a non-root account, the ID
-		// depends on the key's revocation, so restoreExposures computes that ID again instead.
+		// depends on the key's revocation, so restoreAccessPaths computes that ID again instead.
 		s.Cause = f.cause
 	}
 	if !f.expiry.IsZero() {
@@ -139,17 +139,17 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 	return s
 }
 
-// selectUnstoredSightings determines which sightings (records of access seen on a machine) must be
+// selectUnstoredReportedAccess determines which sightings (records of access seen on a machine) must be
 // saved in the replicated state. It returns the current sightings of each node or removed machine whose
 // saved sightings are outdated. The result is limited to what fits into one raft command.
 //
 // The parameter members holds the sightings of the current nodes, and is modified.
-func (a *assessment) selectUnstoredSightings(
-	members map[cluster.NodeID][]remaining.Sighting,
-) map[cluster.NodeID][]remaining.Sighting {
+func (a *assessment) selectUnstoredReportedAccess(
+	members map[cluster.NodeID][]remaining.ReportedAccess,
+) map[cluster.NodeID][]remaining.ReportedAccess {
 	all := members
-	room := maxAllSightings
-	for id, stored := range a.Revocations.Sightings {
+	room := maxAllReportedAccess
+	for id, stored := range a.Revocations.ReportedAccess {
 		room -= len(stored)
 		if a.State.Node(id) == nil {
 			all[id] = nil
@@ -157,16 +157,16 @@ func (a *assessment) selectUnstoredSightings(
 	}
 	for i, m := range a.Revocations.Machines {
 		if !a.dismissed[remaining.IdentifyMachine(m.Node)] {
-			all[m.Node] = a.examineMachine(&a.Revocations.Machines[i]).listSightings()
+			all[m.Node] = a.examineMachine(&a.Revocations.Machines[i]).listReportedAccess()
 		}
 	}
 
-	changed := map[cluster.NodeID][]remaining.Sighting{}
+	changed := map[cluster.NodeID][]remaining.ReportedAccess{}
 	size := 0
 	for id, list := range all {
-		stored := a.Revocations.Sightings[id]
+		stored := a.Revocations.ReportedAccess[id]
 		growth := len(list) - len(stored)
-		if size < maxCommandSightings && growth <= room && !slices.EqualFunc(list, stored, remaining.Sighting.Matches) {
+		if size < maxCommandReportedAccess && growth <= room && !slices.EqualFunc(list, stored, remaining.ReportedAccess.Matches) {
 			changed[id] = list
 			room -= growth
 			size += 1 + len(list)

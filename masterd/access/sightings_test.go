@@ -104,15 +104,15 @@ func TestG4OnlyAnAnswerClosesAnEntry(t *testing.T) {
 					w.wantEntry(t, "without an answer", entry)
 				}
 
-				if level >= remaining.LevelSightings {
+				if level >= remaining.LevelReportedAccess {
 					w.changeMaster()
 					w.hear(1, 2, 3)
 					w.confirm()
 					w.wantEntry(t, "under a master without a report", entry)
 					w.report(4, c.unanswered)
 					w.wantEntry(t, "under a master without an answer", entry)
-				} else if w.S.Revocations.Sightings != nil {
-					t.Errorf("got the stored sightings %v, want none", w.S.Revocations.Sightings)
+				} else if w.S.Revocations.ReportedAccess != nil {
+					t.Errorf("got the stored sightings %v, want none", w.S.Revocations.ReportedAccess)
 				}
 
 				clean := reportOffer(rpc.KeyOffer{Refused: true})
@@ -178,8 +178,8 @@ func TestG4RemovedMachineGivesNoFalseDate(t *testing.T) {
 
 		w.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: []string{remaining.IdentifyMachine(statetest.ID(4))}})
 		w.confirm()
-		if len(w.list()) > 0 || w.S.Revocations.Sightings != nil {
-			t.Errorf("%s, dismissed: got %q and the record %v, want neither", name, summarize(w.list()), w.S.Revocations.Sightings)
+		if len(w.list()) > 0 || w.S.Revocations.ReportedAccess != nil {
+			t.Errorf("%s, dismissed: got %q and the record %v, want neither", name, summarize(w.list()), w.S.Revocations.ReportedAccess)
 		}
 	}
 }
@@ -256,8 +256,8 @@ func TestSightingsAreBounded(t *testing.T) {
 	}
 	w.confirm()
 	w.changeMaster()
-	if got := w.S.Revocations.Sightings[statetest.ID(4)]; len(got) != remaining.MaxSightings || got[0].Reason != remaining.UnmanagedLine {
-		t.Errorf("got %d sightings, want %d, with root's line first", len(got), remaining.MaxSightings)
+	if got := w.S.Revocations.ReportedAccess[statetest.ID(4)]; len(got) != remaining.MaxReportedAccess || got[0].Reason != remaining.UnmanagedLine {
+		t.Errorf("got %d sightings, want %d, with root's line first", len(got), remaining.MaxReportedAccess)
 	}
 }
 

@@ -60,7 +60,7 @@ func (a *assessment) identifySourceKey(k *state.RevokedKey, cause string) string
 // AuthorizedKeysCommand. It lists people's revoked keys as remaining access, since the source may
 // contain them. The administrator can dismiss either one person's entry, or the source for all people.
 //
-// These entries are kept out of member.exposures, because access in that field keeps a revocation
+// These entries are kept out of member.accessPaths, because access in that field keeps a revocation
 // incomplete. No report could ever show that the key is gone from such a source.
 func (a *assessment) addOtherSources(out entries) {
 	bySources := map[string][]sourcePlace{}
@@ -127,7 +127,7 @@ func (a *assessment) wasSourceDismissed(machine *state.RemovedMachine, k *state.
 	})
 }
 
-func describeOtherSource(k *state.RevokedKey, places []sourcePlace, cause string) exposure {
+func describeOtherSource(k *state.RevokedKey, places []sourcePlace, cause string) accessPath {
 	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
 	f.severity = remaining.Waiting
 	f.cause = cause

@@ -105,8 +105,8 @@ func (a *assessment) getStandings() map[string]standing {
 // person. An expiry (--until) always counts as later than a removal of a key, because the version of an
 // expiry is that of the map which has scheduled it.
 func isLaterLoss(k, other *state.RevokedKey) bool {
-	if k.Ends.IsZero() != other.Ends.IsZero() {
-		return other.Ends.IsZero()
+	if k.ScheduledExpiry.IsZero() != other.ScheduledExpiry.IsZero() {
+		return other.ScheduledExpiry.IsZero()
 	}
 	return k.Version.Newer(other.Version)
 }

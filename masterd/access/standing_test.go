@@ -53,11 +53,11 @@ type accountSite struct {
 func newAccountSite(t *testing.T, privilege string) accountSite {
 	s := accountSite{newScopedWorld(t), privilege}
 	s.scopeDana()
-	s.survey()
+	s.scan()
 	return s
 }
 
-func (s accountSite) survey() {
+func (s accountSite) scan() {
 	s.hear(1, 2, 3, 5, 6)
 	line := rpc.AccountKey{Account: "dana", Key: makeFingerprint("dana"), File: "/keys", Privilege: s.privilege}
 	s.report(4, reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{line}}))
@@ -125,7 +125,7 @@ func TestG4DismissedAccountReturns(t *testing.T) {
 			for i, step := range strings.Fields(history) {
 				name, want := strings.CutSuffix(step, "!")
 				accountSteps[name](s)
-				s.survey()
+				s.scan()
 				if got := len(s.listDana()) > 0; got != want {
 					t.Errorf("%q with the privilege %q: after step %d, listed is %v, want %v", history, privilege, i+1, got, want)
 				}
@@ -155,16 +155,16 @@ func TestG4DismissedSourceReturns(t *testing.T) {
 
 func TestG4SourceOutsideTheScope(t *testing.T) {
 	w := newScopedWorld(t)
-	survey := func() {
+	scan := func() {
 		w.hear(everybody...)
 		w.report(6, rpc.AccessReport{RootKeys: rpc.RootKeysReply{OtherKeys: true}})
 	}
 
 	w.untag(4, "db")
-	survey()
+	scan()
 	w.wantList(t, "after another node has left the scope", "")
 
 	w.take("dana")
-	survey()
+	scan()
 	w.wantList(t, "after the removal", "dana ssh-key  other-source waiting")
 }

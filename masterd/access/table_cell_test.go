@@ -157,20 +157,20 @@ func (h *history) play() {
 
 	for _, step := range steps[h.sequence] {
 		step()
-		h.survey()
+		h.scan()
 	}
 
 	if h.kind == keyOfColleague {
 		h.dismissEntries(h.selectEntries())
-		h.survey()
+		h.scan()
 		h.take("bob")
-		h.survey()
+		h.scan()
 	}
 }
 
-// survey asks all nodes that answer, and stores the result.
-func (h *history) survey() {
-	h.loss.Surveyed = h.Now
+// scan asks all nodes that answer, and stores the result.
+func (h *history) scan() {
+	h.loss.Scanned = h.Now
 	for _, i := range h.answering {
 		h.ask(i)
 
@@ -210,7 +210,7 @@ func (h *history) meetFate() {
 
 	switch h.inquiry {
 	case askedReport:
-		h.survey()
+		h.scan()
 	case askedKeyFiles:
 		h.readKeyFiles(4, h.target.makeReport(h.Now).RootKeys)
 		h.wasShown = h.entrance == handWrittenLine
@@ -249,7 +249,7 @@ func (h *history) closeWay() {
 	for _, m := range h.S.Revocations.Machines {
 		h.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: []string{remaining.IdentifyMachine(m.Node)}})
 	}
-	h.survey()
+	h.scan()
 }
 
 // describeLoss returns what the revoking command says beside the list, if it is run or repeated now.

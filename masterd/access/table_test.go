@@ -113,7 +113,7 @@ func (h *history) checkDismissal(t *testing.T) {
 		return
 	}
 
-	h.survey()
+	h.scan()
 	if h.target.accepts(h.key, h.entrance, h.Now) && saysNone(h.describeLoss()) {
 		t.Errorf("%q: %s", h.cell, dismissedIsNamed)
 	}

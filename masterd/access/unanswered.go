@@ -12,21 +12,21 @@ import (
 
 // listUnanswered returns the access that was seen on the node earlier and has not been checked again
 // since.
-func (m *member) listUnanswered() []remaining.Sighting {
+func (m *member) listUnanswered() []remaining.ReportedAccess {
 	r := m.heard.Report
-	earlier := m.Revocations.Sightings[m.node.UUID]
+	earlier := m.Revocations.ReportedAccess[m.node.UUID]
 	if r != nil {
 		earlier = r.Earlier
 	}
 
-	return slices.DeleteFunc(slices.Clone(earlier), func(s remaining.Sighting) bool {
+	return slices.DeleteFunc(slices.Clone(earlier), func(s remaining.ReportedAccess) bool {
 		return (r != nil && m.isAnswered(s)) || slices.ContainsFunc(m.sighted, s.Matches)
 	})
 }
 
 // isAnswered reports whether the node's last report has repeated the check that found s, so that the
 // report would show this access if it still existed.
-func (m *member) isAnswered(s remaining.Sighting) bool {
+func (m *member) isAnswered(s remaining.ReportedAccess) bool {
 	r := m.heard.Report
 	k := m.findSSHKey(s.Key)
 	isInAccount := s.Reason == remaining.OtherAccount || s.Account != ""
@@ -91,7 +91,7 @@ func (r *Report) findOffer(fingerprint string) (_ rpc.KeyOffer, ok bool) {
 func (m *member) checkUnanswered() {
 	m.unanswered = m.listUnanswered()
 	for _, s := range m.unanswered {
-		for _, f := range m.restoreExposures(s) {
+		for _, f := range m.restoreAccessPaths(s) {
 			f.isUnanswered = true
 			f.detail += "; the node has not checked that since"
 			f.remedies = m.adviseCheck("gnt-cluster remaining")
@@ -116,7 +116,7 @@ func (m *member) checkUnanswered() {
 //
 // A failed check may never succeed, so the administrator must be able to dismiss the access. A
 // reinstalled node, for example, has no copy of the revoked key to test.
-func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
+func (m *member) mayNeverAnswer(s remaining.ReportedAccess) bool {
 	r := m.heard.Report
 	if r == nil {
 		return false
@@ -125,10 +125,10 @@ func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(fault.UncheckedSSHD, "")
 }
 
-// restoreExposures converts s, a saved record of access seen on the node, back into items for the list
+// restoreAccessPaths converts s, a saved record of access seen on the node, back into items for the list
 // of remaining access. The items have no remedies, and are merged into the same entries as when the
 // node reported the access. The result is empty if the access has expired or has been granted again.
-func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
+func (m *member) restoreAccessPaths(s remaining.ReportedAccess) (list []accessPath) {
 	var expiry time.Time
 	if s.Expires != 0 {
 		expiry = time.Unix(s.Expires, 0)

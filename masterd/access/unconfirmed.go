@@ -37,7 +37,7 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 // mayNotHaveReachedEnd reports whether the node is unresponsive and its clock may not yet have reached
 // the --until date of key k.
 func (m *member) mayNotHaveReachedEnd(k *state.RevokedKey) bool {
-	return !k.Ends.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.Ends)
+	return !k.ScheduledExpiry.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.ScheduledExpiry)
 }
 
 func (m *member) explainMissingReport() string {
@@ -141,7 +141,7 @@ func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 	isDatedTooEarly := lacksMap && early > m.State.HeadMap().Lease()+margin.Allowance
 	if isDatedTooEarly {
 		margin.Lag = max(margin.Lag, early)
-		margin.Doubt = cmp.Or(margin.Doubt, "the revocation is dated before the node's last news")
+		margin.Uncertainty = cmp.Or(margin.Uncertainty, "the revocation is dated before the node's last news")
 	}
 	return margin
 }
@@ -172,7 +172,7 @@ func (m *member) addUnreported(k *state.RevokedKey, detail string) {
 
 // describeUnknown returns a record which states that the revoked key k may still work on the node,
 // because the evidence to rule that out is missing. detail explains what is missing.
-func (m *member) describeUnknown(k *state.RevokedKey, detail string) exposure {
+func (m *member) describeUnknown(k *state.RevokedKey, detail string) accessPath {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
 	f.detail = detail
 	f.remedies = m.adviseCheck("gnt-cluster remaining")

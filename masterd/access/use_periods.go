@@ -56,8 +56,8 @@ func (in Input) findUseHolder(k *state.RevokedKey) remaining.Holder {
 // if there is no such period.
 func (b *loginBatch) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period, ok bool) {
 	p = period{start: k.Time, version: k.Version, end: k.EndedAt, endVersion: k.EndedBy}
-	if !k.Ends.IsZero() {
-		p.start = cluster.PickLater(k.Time, k.Ends)
+	if !k.ScheduledExpiry.IsZero() {
+		p.start = cluster.PickLater(k.Time, k.ScheduledExpiry)
 		p.isExpiry = true
 	}
 	if !k.Renewed {

@@ -58,7 +58,7 @@ func (in Input) collectUses() map[cluster.NodeID]remaining.NodeUses {
 func (in Input) listUseEntries() (list remaining.List) {
 	for id, n := range in.collectUses() {
 		for _, u := range n.Uses {
-			f := exposure{
+			f := accessPath{
 				entryKey:   entryKey{holder: u.Holder, node: id, reason: remaining.UsedAfterRevocation, class: remaining.SSHKey},
 				name:       n.Name,
 				severity:   remaining.Waiting,
@@ -76,7 +76,7 @@ func (in Input) listUseEntries() (list remaining.List) {
 				}
 			}
 
-			e := mergeExposures(u.ID, []exposure{f})
+			e := mergeAccessPaths(u.ID, []accessPath{f})
 			e.Logins = &u.Logins
 			list = append(list, e)
 		}

@@ -1,6 +1,6 @@
 // Package bootstrap creates a new cluster with this node as its only member.
 //
-// [Found] generates the cluster CA and this node's candidate keys, and writes the whole initial state
+// [Run] generates the cluster CA and this node's candidate keys, and writes the whole initial state
 // as raft's first snapshot. Renaming the snapshot file into place is the commit point. A request that
 // is retried before that point starts from scratch; a request that is retried afterwards gets the same
 // reply as the first one.
@@ -25,10 +25,10 @@ import (
 	"rolekey/seal"
 )
 
-// Found bootstraps the cluster that r describes. If an earlier call has already created that cluster,
+// Run bootstraps the cluster that r describes. If an earlier call has already created that cluster,
 // Found returns the same reply again. While it runs, nothing else may use the vault v or masterd's
 // candidate files.
-func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
+func Run(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
 	self := seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: 1}
 	if err := Open(at, v, self); err != nil {
 		return rpc.BootstrapReply{}, err
@@ -127,10 +127,10 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 	if err == nil {
 		// Each voter records the last map that it has signed. Record the cluster's first map here,
 		// because replyOf will sign that map.
-		err = signer.Mark(store, first.Head())
+		err = signer.RecordSigned(store, first.Head())
 	}
 	if err == nil {
-		err = consensus.Found(id, store, snaps, first, 1, 1)
+		err = consensus.Bootstrap(id, store, snaps, first, 1, 1)
 	}
 	return errors.Join(err, store.Close())
 }

@@ -29,7 +29,7 @@ import (
 var self = seal.Context{Cluster: statetest.ID(0xc1), Node: statetest.ID(1), Incarnation: 1}
 
 func found(at paths.Layout, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
-	return bootstrap.Found(at, vault.New(vault.LockConfig{Paths: at}), r)
+	return bootstrap.Run(at, vault.New(vault.LockConfig{Paths: at}), r)
 }
 
 func mustBootstrap(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) rpc.BootstrapReply {

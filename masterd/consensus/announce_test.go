@@ -15,8 +15,8 @@ func TestAnnounceCommitNeedsNoEntry(t *testing.T) {
 		lead.node.AnnounceCommit(t.Context())
 		synctest.Wait()
 		for _, b := range boxes {
-			if b.admissions() != 1 || b.node.LastIndex() != last {
-				t.Errorf("%s has %d admissions and %d entries, want 1 and %d", b.id, b.admissions(), b.node.LastIndex(), last)
+			if b.joinTokens() != 1 || b.node.LastIndex() != last {
+				t.Errorf("%s has %d admissions and %d entries, want 1 and %d", b.id, b.joinTokens(), b.node.LastIndex(), last)
 			}
 		}
 		if took := time.Since(began); took > 0 {
@@ -33,8 +33,8 @@ func TestAnnounceCommitPassesSilentFollower(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { defer close(ended); boxes[0].node.AnnounceCommit(t.Context()) }()
 		synctest.Wait()
-		if boxes[1].admissions() != 0 || boxes[2].admissions() != 1 {
-			t.Errorf("the followers have %d and %d admissions, want 0 and 1", boxes[1].admissions(), boxes[2].admissions())
+		if boxes[1].joinTokens() != 0 || boxes[2].joinTokens() != 1 {
+			t.Errorf("the followers have %d and %d admissions, want 0 and 1", boxes[1].joinTokens(), boxes[2].joinTokens())
 		}
 		<-ended
 	})
@@ -58,7 +58,7 @@ func TestOnlyLeaderAnnouncesCommit(t *testing.T) {
 
 func mustAdmit(t *testing.T, lead *box, node int) {
 	t.Helper()
-	if _, err := lead.admission(t.Context(), node); err != nil {
+	if _, err := lead.joinToken(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
 }

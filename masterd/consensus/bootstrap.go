@@ -9,12 +9,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Found bootstraps a cluster by writing its initial state as a raft snapshot, with server id as the
+// Bootstrap bootstraps a cluster by writing its initial state as a raft snapshot, with server id as the
 // only voter. Raft starts from this snapshot like from any other, so bootstrapping needs no election.
 //
 // For a new cluster, index and term are 1. For a state that comes from an earlier raft log, they must
 // come after the end of that log, so that nodes which have seen the earlier log accept the new one.
-func Found(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State, index, term uint64) error {
+func Bootstrap(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State, index, term uint64) error {
 	old, err := snaps.List()
 	if err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)

@@ -16,7 +16,7 @@ func TestG7LostAnswerAfterSnapshot(t *testing.T) {
 		l := newLAN()
 		lead := founded(t, l)
 		for i := range 30 {
-			if _, err := lead.admission(t.Context(), 10+i); err != nil {
+			if _, err := lead.joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -47,6 +47,6 @@ func TestG7LostAnswerAfterSnapshot(t *testing.T) {
 		if n := l.count(MessageInstallSnapshot); n > 1 {
 			t.Errorf("the snapshot was sent %d times", n)
 		}
-		until(t, 10*time.Second, "it has applied everything", func() bool { return b.admissions() == lead.admissions() })
+		until(t, 10*time.Second, "it has applied everything", func() bool { return b.joinTokens() == lead.joinTokens() })
 	})
 }

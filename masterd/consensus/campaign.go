@@ -111,7 +111,7 @@ func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) 
 // election that is over. checkVoteRequest does not filter delayed requests, so they must not be able to
 // start a transfer.
 func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
-	isSuccessor := *n.transferTarget.Load() == Office{v.Term - 1, raft.ServerID(v.ID)}
+	isSuccessor := *n.transferTarget.Load() == LeaderTerm{v.Term - 1, raft.ServerID(v.ID)}
 	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
 }
 
@@ -165,7 +165,7 @@ func (t transfer) Error() error {
 	defer t.n.handing.Add(-1)
 	err := t.Future.Error()
 	if err != nil {
-		t.n.transferTarget.Store(new(Office))
+		t.n.transferTarget.Store(new(LeaderTerm))
 	}
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		t.n.transferEnded.Store(new(time.Now()))

@@ -94,7 +94,7 @@ func (n *Node) distrustServer(id raft.ServerID, why error) {
 	if !n.liars.beginPause(id, time.Now()) {
 		return
 	}
-	n.followed.Store(new(Office))
+	n.followed.Store(new(LeaderTerm))
 	n.cfg.Logger.Error("raft: a server is refused for a while", "server", id, "why", why)
 	if say := n.cfg.Hooks.Contradicted; say != nil {
 		say(id, why)
@@ -236,7 +236,7 @@ func checkMapChain(own, next *state.State, later bool) error {
 
 	for _, e := range own.Chain {
 		got, ok := next.Entry(e.Version)
-		if (ok && got.Hash != e.Hash) || (!ok && e.Authority && head.Newer(e.Version)) {
+		if (ok && got.Hash != e.Hash) || (!ok && e.ChangesSigners && head.Newer(e.Version)) {
 			return fmt.Errorf("%w: it has another map %s", errContradicts, e.Version)
 		}
 	}

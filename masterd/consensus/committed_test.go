@@ -39,7 +39,7 @@ func TestG3CommittedStays(t *testing.T) {
 		lead, b, liar := boxes[0], boxes[1], boxes[2].id
 		lead.lan.rules.Store(&Rules{}) // it counts as elected
 		for i := range 5 {
-			if _, err := lead.admission(t.Context(), 10+i); err != nil {
+			if _, err := lead.joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 		}

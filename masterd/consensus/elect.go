@@ -22,8 +22,8 @@ import (
 // setPauses initializes the per-server back-off timers, whose durations are derived from the election
 // timeout. It also initializes n.followed and n.transferTarget.
 func (n *Node) setPauses(election time.Duration) {
-	n.followed.Store(new(Office))
-	n.transferTarget.Store(new(Office))
+	n.followed.Store(new(LeaderTerm))
+	n.transferTarget.Store(new(LeaderTerm))
 
 	// The shortest back-off lets an election finish before the same server can disrupt it again.
 	n.claims = newPauses(4*election, 300*election)
@@ -73,13 +73,13 @@ func (n *Node) isVotePaused(id raft.ServerID) bool {
 	return n.claims.isPausedWithin(id, time.Now(), n.limitPause())
 }
 
-// TookOffice records that server id has become master. This resets the back-off that limits how often
+// RecordNewLeader records that server id has become master. This resets the back-off that limits how often
 // the server may start an election.
-func (n *Node) TookOffice(id raft.ServerID) { n.claims.resetPause(id) }
+func (n *Node) RecordNewLeader(id raft.ServerID) { n.claims.resetPause(id) }
 
 // setTransferTarget records the server to which this leader is transferring its leadership. The other
 // voters query this target, through Stance, before they vote.
-func (n *Node) setTransferTarget(to raft.ServerID) { n.transferTarget.Store(&Office{n.Term(), to}) }
+func (n *Node) setTransferTarget(to raft.ServerID) { n.transferTarget.Store(&LeaderTerm{n.Term(), to}) }
 
 // ballot describes an incoming vote or pre-vote request.
 type ballot struct {
@@ -92,7 +92,9 @@ type ballot struct {
 // isTransferTarget reports whether the vote request b comes from the server that a leader has chosen as
 // its successor. The parameter target holds the chosen server, and the term in which the leadership
 // transfer started.
-func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
+func (b ballot) isTransferTarget(target LeaderTerm) bool {
+	return target == LeaderTerm{b.term - 1, b.from}
+}
 
 // checkVoteRequest returns an error if the vote request b must not reach raft. That is the case if its
 // sender has started elections too often, or if failover-by=master protects the current master.
@@ -136,7 +138,7 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 // the leadership to the sender of the vote request b.
 func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ballot) bool {
 	s, err := n.askStance(ctx, leader)
-	return (err == nil && b.isTransferTarget(s.Heir)) || n.hasResigned(leader, s, err)
+	return (err == nil && b.isTransferTarget(s.TransferTarget)) || n.hasResigned(leader, s, err)
 }
 
 // masterStays reports whether the vote request b must be refused in favour of the current master. That
@@ -159,7 +161,7 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 		n.refused.Store(nil)
 		return false
 	}
-	return !b.isTransferTarget(s.Heir)
+	return !b.isTransferTarget(s.TransferTarget)
 }
 
 // mayWaitFor reports whether this node may keep waiting for the given master to be elected leader. The

@@ -65,7 +65,7 @@ func TestG11PausedVotersElect(t *testing.T) {
 			cluster3(t, func(t *testing.T, boxes []*box) {
 				third, a, b := boxes[0], boxes[1], boxes[2]
 				b.lan.cutOff(b.id, true)
-				if _, err := third.admission(t.Context(), 4); err != nil {
+				if _, err := third.joinToken(t.Context(), 4); err != nil {
 					t.Fatal(err)
 				}
 				a.pauseLongest(third.id, b.id)

@@ -84,7 +84,7 @@ func TestUnknownCommandStopsEveryNode(t *testing.T) {
 				t.Errorf("%s goes on", b.id)
 			}
 		}
-		if _, err := boxes[0].admission(t.Context(), 10); err == nil {
+		if _, err := boxes[0].joinToken(t.Context(), 10); err == nil {
 			t.Error("a proposal succeeds on a state that lacks an entry")
 		}
 		boxes[1].kill()

@@ -74,12 +74,12 @@ func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 	switch c := m.cmd.(type) {
 	case *raft.AppendEntriesRequest:
-		if err := n.checkLeaderSupport(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
+		if err := n.checkLeaderSupport(ctx, LeaderTerm{c.Term, m.from}); err != nil || c.Term < n.Term() {
 			return err
 		}
 		return n.distrustIfContradicting(m.from, n.alignEntries(c))
 	case *raft.InstallSnapshotRequest:
-		if err := n.checkLeaderSupport(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
+		if err := n.checkLeaderSupport(ctx, LeaderTerm{c.Term, m.from}); err != nil || c.Term < n.Term() {
 			return err
 		}
 		return n.distrustIfContradicting(m.from, n.checkSnapshot(c, m))

@@ -64,7 +64,7 @@ func (p *heartbeatPostponer) AppendEntries(
 ) error {
 	if isHeartbeat(args) {
 		// A late heartbeat of a former leader would delay the next election.
-		if hasWaited := p.awaitTurn(id); hasWaited && (p.ctx.Err() != nil || !p.leads(id, args.Term)) {
+		if hasWaited := p.awaitHeartbeatTime(id); hasWaited && (p.ctx.Err() != nil || !p.leads(id, args.Term)) {
 			return errHeartbeatDropped
 		}
 		return p.Transport.AppendEntries(id, address, args, resp)
@@ -100,8 +100,8 @@ func (p *heartbeatPostponer) postpone(id raft.ServerID, pause time.Duration) {
 	})}
 }
 
-// awaitTurn blocks while the heartbeats for server id are postponed. It reports whether they were.
-func (p *heartbeatPostponer) awaitTurn(id raft.ServerID) bool {
+// awaitHeartbeatTime blocks while the heartbeats for server id are postponed. It reports whether they were.
+func (p *heartbeatPostponer) awaitHeartbeatTime(id raft.ServerID) bool {
 	p.mu.Lock()
 	running, ok := p.postponed[id]
 	p.mu.Unlock()

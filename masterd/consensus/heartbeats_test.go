@@ -227,10 +227,10 @@ func TestReturningFollowerCatchesUpAtRest(t *testing.T) {
 	})
 }
 
-func checkCatchUp(t *testing.T, b *box, admissions int, limit time.Duration) {
+func checkCatchUp(t *testing.T, b *box, joinTokens int, limit time.Duration) {
 	t.Helper()
 	began := time.Now()
-	until(t, time.Minute, "the follower has caught up", func() bool { return b.node.Resumed() && b.admissions() == admissions })
+	until(t, time.Minute, "the follower has caught up", func() bool { return b.node.Resumed() && b.joinTokens() == joinTokens })
 	if took := time.Since(began); took > limit+pollStep {
 		t.Errorf("it took %s, want at most %s", took, limit)
 	}

@@ -61,7 +61,7 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 // The parameter without is a server whose support is ignored. Voters that fail to store entries are
 // ignored, too, because they cannot help the leader to commit.
 func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft.ServerID) bool {
-	o := Office{term, n.cfg.ID}
+	o := LeaderTerm{term, n.cfg.ID}
 	stuck := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return !n.Stuck(id) })
 	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, append(stuck, without)...)
 }

@@ -88,7 +88,7 @@ func TestG3FollowersAreSeen(t *testing.T) {
 		lead := founded(t, l)
 		other := grow(t, lead, 2)
 		for i := range 5 {
-			if _, err := lead.admission(t.Context(), 10+i); err != nil {
+			if _, err := lead.joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 		}

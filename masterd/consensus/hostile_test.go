@@ -44,7 +44,7 @@ func gaps(d time.Duration, do func(), boxes ...*box) (longest time.Duration, cha
 				if b != last {
 					changes++
 					for _, voter := range boxes {
-						voter.node.TookOffice(b.id) // as masterd does when the new master's map arrives
+						voter.node.RecordNewLeader(b.id) // as masterd does when the new master's map arrives
 					}
 				}
 				last, since = b, time.Now()

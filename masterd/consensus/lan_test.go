@@ -254,7 +254,7 @@ func until(t *testing.T, limit time.Duration, what string, ok func() bool) {
 func founded(t *testing.T, l *lan) *box {
 	t.Helper()
 	b := newBox(t, l, 1)
-	if err := Found(b.id, b.disk, b.snaps, statetest.New(t).S, 1, 1); err != nil {
+	if err := Bootstrap(b.id, b.disk, b.snaps, statetest.New(t).S, 1, 1); err != nil {
 		t.Fatal(err)
 	}
 	b.start()
@@ -309,14 +309,14 @@ func leaderOf(t *testing.T, boxes ...*box) *box {
 	return found
 }
 
-// admission proposes a real command, for node i.
-func (b *box) admission(ctx context.Context, i int) (state.Result, error) {
+// joinToken proposes a real command, for node i.
+func (b *box) joinToken(ctx context.Context, i int) (state.Result, error) {
 	lab := statetest.Lab{TB: b.t, S: b.node.State(), Now: statetest.Epoch, Index: b.node.LastIndex()}
-	return b.node.Propose(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: lab.Record(i)}, meta())
+	return b.node.Propose(ctx, state.KindJoinTokenCreate, state.JoinTokenCreate{Record: lab.Record(i)}, meta())
 }
 
 func meta() state.Meta {
 	return state.Meta{Time: statetest.Epoch.Add(time.Minute), Actor: "test", RequestID: "r"}
 }
 
-func (b *box) admissions() int { return len(b.node.State().Admissions) }
+func (b *box) joinTokens() int { return len(b.node.State().JoinTokens) }

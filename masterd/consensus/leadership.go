@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Office identifies a leader and the raft term in which it leads. The same pair of server and term is
+// LeaderTerm identifies a leader and the raft term in which it leads. The same pair of server and term is
 // also used to record a vote and the target of a leadership transfer.
-type Office struct {
+type LeaderTerm struct {
 	Term   uint64
 	Leader raft.ServerID
 }
@@ -45,7 +45,7 @@ const (
 type voteStore struct {
 	raft.StableStore
 	term   uint64
-	last   atomic.Pointer[Office]
+	last   atomic.Pointer[LeaderTerm]
 	stored func()       // called after each SetUint64
 	writes atomic.Int32 // number of writes in progress
 
@@ -55,13 +55,13 @@ type voteStore struct {
 
 func newVoteStore(s raft.StableStore) *voteStore {
 	v := &voteStore{StableStore: s, stored: func() {}, raising: make(chan struct{}, 1)}
-	v.last.Store(new(Office))
+	v.last.Store(new(LeaderTerm))
 	term, err := s.GetUint64([]byte(keyVoteTerm))
 	if err != nil {
 		return v // this node has never voted
 	}
 	if server, err := s.Get([]byte(keyVoteServer)); err == nil {
-		v.last.Store(&Office{term, raft.ServerID(server)})
+		v.last.Store(&LeaderTerm{term, raft.ServerID(server)})
 	}
 	return v
 }
@@ -95,7 +95,7 @@ func (v *voteStore) Set(key, value []byte) error {
 	defer v.writes.Add(-1)
 	err := v.StableStore.Set(key, value)
 	if string(key) == keyVoteServer && err == nil {
-		v.last.Store(&Office{v.term, raft.ServerID(value)})
+		v.last.Store(&LeaderTerm{v.term, raft.ServerID(value)})
 	}
 	return err
 }

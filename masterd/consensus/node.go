@@ -100,14 +100,14 @@ type Node struct {
 	commits          chan struct{} // wakes watchDisk when there is a new commit index to save
 
 	votes          *voteStore
-	followed       atomic.Pointer[Office] // the most recent leader that this node has accepted
-	savedLeader    Office                 // the leader that storeLeader saved before this node restarted
-	transferTarget atomic.Pointer[Office] // target of this leader's transfer, and the term being given up
-	asking         singleflight.Group     // merges concurrent checks of whether a leader has a majority
-	liars          *pauses                // blocks servers that contradicted committed entries
-	claims         *pauses                // rate-limits servers that force a new term
-	unsupported    *pauses                // delays rechecking a leader that had no majority
-	absent         *pauses                // delays querying a master that was unreachable or could not write
+	followed       atomic.Pointer[LeaderTerm] // the most recent leader that this node has accepted
+	savedLeader    LeaderTerm                 // the leader that storeLeader saved before this node restarted
+	transferTarget atomic.Pointer[LeaderTerm] // target of this leader's transfer, and the term being given up
+	asking         singleflight.Group         // merges concurrent checks of whether a leader has a majority
+	liars          *pauses                    // blocks servers that contradicted committed entries
+	claims         *pauses                    // rate-limits servers that force a new term
+	unsupported    *pauses                    // delays rechecking a leader that had no majority
+	absent         *pauses                    // delays querying a master that was unreachable or could not write
 
 	refused    atomic.Pointer[refusal] // the last vote request that this node refused, or nil
 	led        timestamp               // when this node last led or received a message from its leader

@@ -27,7 +27,7 @@ func TestFoundThenNewLeadsWithThatState(t *testing.T) {
 		if got := b.node.State().CA.Key.Reveal(); !bytes.Equal(got, statetest.CAKey) {
 			t.Error("the CA key did not survive the founding")
 		}
-		if err := Found(b.id, b.disk, b.snaps, first, 1, 1); err == nil {
+		if err := Bootstrap(b.id, b.disk, b.snaps, first, 1, 1); err == nil {
 			t.Error("a cluster was founded over another one")
 		}
 		b.kill()
@@ -54,7 +54,7 @@ func TestProposeReachesEveryNode(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		lead := boxes[0]
 		for i := 10; i < 15; i++ {
-			if _, err := lead.admission(t.Context(), i); err != nil {
+			if _, err := lead.joinToken(t.Context(), i); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,8 +71,8 @@ func TestProposeReachesEveryNode(t *testing.T) {
 		}
 		for _, b := range boxes {
 			until(t, 5*time.Second, "follower has applied", func() bool { return b.node.State().Head().Hash == result.Hash })
-			if b.admissions() != 5 {
-				t.Errorf("%s has %d admission records, want 5", b.id, b.admissions())
+			if b.joinTokens() != 5 {
+				t.Errorf("%s has %d admission records, want 5", b.id, b.joinTokens())
 			}
 			if b.node.Leader() != lead.id {
 				t.Errorf("%s follows %q, want %s", b.id, b.node.Leader(), lead.id)
@@ -87,12 +87,12 @@ func TestKickMakesFollowersApplyAtOnce(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		time.Sleep(time.Second) // until the cluster is idle
 		start := time.Now()
-		if _, err := boxes[0].admission(t.Context(), 10); err != nil {
+		if _, err := boxes[0].joinToken(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
 		boxes[0].node.Kick()
 		for _, b := range boxes {
-			until(t, time.Second, "applied", func() bool { return b.admissions() == 1 })
+			until(t, time.Second, "applied", func() bool { return b.joinTokens() == 1 })
 		}
 		if took := time.Since(start); took >= DefaultTiming.Commit/2 {
 			t.Errorf("the followers applied after %s of virtual time, in which messages take none", took)
@@ -110,7 +110,7 @@ func TestProposeRefusesWhatDoesNotFit(t *testing.T) {
 		if boxes[0].node.LastIndex() != last {
 			t.Error("a refused command reached the log")
 		}
-		if _, err := boxes[1].admission(t.Context(), 10); cluster.CodeOf(err) != cluster.CodeNotMaster {
+		if _, err := boxes[1].joinToken(t.Context(), 10); cluster.CodeOf(err) != cluster.CodeNotMaster {
 			t.Errorf("a follower's proposal: %v, want not_master", err)
 		}
 	})
@@ -121,7 +121,7 @@ func TestProposeRefusesWhatDoesNotFit(t *testing.T) {
 func TestWatchTellsOfChanges(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		changed := boxes[2].node.Watch()
-		if _, err := boxes[0].admission(t.Context(), 10); err != nil {
+		if _, err := boxes[0].joinToken(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
 		select {
@@ -129,7 +129,7 @@ func TestWatchTellsOfChanges(t *testing.T) {
 		case <-time.After(5 * time.Second):
 			t.Fatal("the follower's watch did not wake")
 		}
-		if boxes[2].admissions() != 1 {
+		if boxes[2].joinTokens() != 1 {
 			t.Error("woken before the state had changed")
 		}
 	})
@@ -138,7 +138,7 @@ func TestWatchTellsOfChanges(t *testing.T) {
 func TestG7KilledLeaderIsReplaced(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		old := boxes[0]
-		if _, err := old.admission(t.Context(), 10); err != nil {
+		if _, err := old.joinToken(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
 		killed := time.Now()
@@ -150,14 +150,14 @@ func TestG7KilledLeaderIsReplaced(t *testing.T) {
 		if err := next.node.Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if next.admissions() != 1 {
+		if next.joinTokens() != 1 {
 			t.Error("what was committed is lost")
 		}
-		if _, err := next.admission(t.Context(), 11); err != nil {
+		if _, err := next.joinToken(t.Context(), 11); err != nil {
 			t.Fatal(err)
 		}
 		old.start()
-		until(t, 10*time.Second, "the old leader has caught up", func() bool { return old.admissions() == 2 })
+		until(t, 10*time.Second, "the old leader has caught up", func() bool { return old.joinTokens() == 2 })
 	})
 }
 
@@ -167,19 +167,19 @@ func TestStoppedLeaderIsReplaced(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		old := boxes[0]
 		old.lan.cutOff(old.id, true)
-		_, err := old.admission(t.Context(), 10)
+		_, err := old.joinToken(t.Context(), 10)
 		if c := cluster.CodeOf(err); c != cluster.CodeNotMaster && c != cluster.CodeNoQuorum {
 			t.Errorf("a proposal without a majority: %v", err)
 		}
 		until(t, 5*time.Second, "it steps down", func() bool { return !old.node.Leads() })
 		next := leaderOf(t, boxes[1], boxes[2])
-		if _, err := next.admission(t.Context(), 11); err != nil {
+		if _, err := next.joinToken(t.Context(), 11); err != nil {
 			t.Fatal(err)
 		}
 		term := next.node.Term()
 		time.Sleep(time.Minute)
 		old.lan.cutOff(old.id, false)
-		until(t, 30*time.Second, "it follows", func() bool { return old.node.Leader() == next.id && old.admissions() == 1 })
+		until(t, 30*time.Second, "it follows", func() bool { return old.node.Leader() == next.id && old.joinTokens() == 1 })
 		if next.node.Term() != term {
 			t.Errorf("its return deposed the new leader: term %d became %d", term, next.node.Term())
 		}
@@ -197,7 +197,7 @@ func TestHungDiskOfLeaderIsReplaced(t *testing.T) {
 			proposed := make(chan error, 1)
 			if busy {
 				go func() {
-					_, err := old.admission(t.Context(), 10)
+					_, err := old.joinToken(t.Context(), 10)
 					proposed <- err
 				}()
 			} else {
@@ -215,7 +215,7 @@ func TestHungDiskOfLeaderIsReplaced(t *testing.T) {
 			case <-time.After(time.Minute):
 				t.Error("the daemon with the hung disk is not told to end")
 			}
-			if _, err := next.admission(t.Context(), 11); err != nil {
+			if _, err := next.joinToken(t.Context(), 11); err != nil {
 				t.Fatal(err)
 			}
 			release()
@@ -232,7 +232,7 @@ func TestHungDiskOfFollowerDisturbsNobody(t *testing.T) {
 		release := boxes[2].disk.hang()
 		defer release()
 		for i := range 20 {
-			if _, err := boxes[0].admission(t.Context(), 10+i); err != nil {
+			if _, err := boxes[0].joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
@@ -241,7 +241,7 @@ func TestHungDiskOfFollowerDisturbsNobody(t *testing.T) {
 			t.Errorf("the follower was ended: %v", <-boxes[2].fatal)
 		}
 		release()
-		until(t, 20*time.Second, "it catches up", func() bool { return boxes[2].admissions() == 20 })
+		until(t, 20*time.Second, "it catches up", func() bool { return boxes[2].joinTokens() == 20 })
 	})
 }
 
@@ -253,7 +253,7 @@ func TestCloseEndsProposals(t *testing.T) {
 		other.kill()
 		done := make(chan error, 1)
 		go func() {
-			_, err := lead.admission(context.Background(), 10)
+			_, err := lead.joinToken(context.Background(), 10)
 			done <- err
 		}()
 		synctest.Wait()
@@ -275,7 +275,7 @@ func TestCloseForgetsNobody(t *testing.T) {
 			ctx, cancel := context.WithCancel(context.Background())
 			last, proposed := lead.node.LastIndex(), make(chan error, 1)
 			go func() {
-				_, err := lead.admission(ctx, 10+i)
+				_, err := lead.joinToken(ctx, 10+i)
 				proposed <- err
 			}()
 			for lead.node.LastIndex() == last {
@@ -357,7 +357,7 @@ func TestCaughtUpForgetsAFormerLife(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		lead, third := boxes[0], boxes[2]
 		for i := range 20 {
-			if _, err := lead.admission(t.Context(), 10+i); err != nil {
+			if _, err := lead.joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -377,7 +377,7 @@ func TestCaughtUpForgetsAFormerLife(t *testing.T) {
 		}
 		lead.lan.cutOff(third.id, false)
 		until(t, 10*time.Second, "it is caught up in truth", func() bool { return lead.node.CaughtUp(third.id) })
-		if third.admissions() == 0 {
+		if third.joinTokens() == 0 {
 			t.Error("caught up without the log")
 		}
 	})
@@ -387,7 +387,7 @@ func TestCaughtUpForgetsAFormerLife(t *testing.T) {
 func TestCaughtUpForgetsAFormerTerm(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		a, b, third := boxes[0], boxes[1], boxes[2]
-		if _, err := a.admission(t.Context(), 10); err != nil {
+		if _, err := a.joinToken(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
 		until(t, 10*time.Second, "caught up", func() bool { return a.node.CaughtUp(third.id) })

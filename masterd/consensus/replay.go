@@ -57,7 +57,7 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 func isRoutine(c state.Command) bool {
 	switch c.Kind {
 	case state.KindJobSubmit, state.KindJobUpdate, state.KindJobArchive, state.KindNodeCerts, state.KindHostKeysClaim,
-		state.KindGrantIssue, state.KindRestartTurn, state.KindRevocationsConfirm, state.KindGanetiReport:
+		state.KindGrantIssue, state.KindRestartPermit, state.KindRevocationsConfirm, state.KindGanetiReport:
 		return true
 	}
 	return c.Actor == state.SelfActor

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Mark is a position in the log.
-type Mark struct{ Index, Term uint64 }
+// LogPosition is a position in the log.
+type LogPosition struct{ Index, Term uint64 }
 
 // history reads the stored log and snapshots to determine how much of the log the state machine has
 // applied. This matters after a restart: raft first restores only the snapshot, and applies the later
@@ -16,7 +16,7 @@ type Mark struct{ Index, Term uint64 }
 type history struct {
 	logs      raft.LogStore
 	snapshots raft.SnapshotStore
-	start     Mark // the end of the log when raft was started
+	start     LogPosition // the end of the log when raft was started
 	resumed   atomic.Bool
 }
 
@@ -27,12 +27,12 @@ func newHistory(logs raft.LogStore, snapshots raft.SnapshotStore) *history {
 }
 
 // findEnd returns the position of the newest entry in the log or the newest snapshot.
-func (h *history) findEnd() (end Mark) {
+func (h *history) findEnd() (end LogPosition) {
 	if metas, err := h.snapshots.List(); err == nil && len(metas) > 0 {
-		end = Mark{metas[0].Index, metas[0].Term}
+		end = LogPosition{metas[0].Index, metas[0].Term}
 	}
 	if last, err := h.logs.LastIndex(); err == nil && last > end.Index {
-		end = Mark{last, h.findTerm(last)}
+		end = LogPosition{last, h.findTerm(last)}
 	}
 	return end
 }
@@ -56,14 +56,14 @@ func (n *Node) Resumed() bool {
 }
 
 // End returns the position of the newest entry in the log, which may never be committed.
-func (n *Node) End() Mark { return n.history.findEnd() }
+func (n *Node) End() LogPosition { return n.history.findEnd() }
 
 // Passed reports whether this node has applied all committed log entries up to position m.
 //
 // The result can be true before the node reaches m.Index. That happens when the node has applied an
 // entry whose term is later than m.Term. Such an entry proves that the remaining entries up to m were
 // never committed.
-func (n *Node) Passed(m Mark) bool {
+func (n *Node) Passed(m LogPosition) bool {
 	at := n.raft.AppliedIndex()
 	return (at >= m.Index || n.history.findTerm(at) > m.Term) && n.hasApplied(at)
 }

@@ -11,11 +11,11 @@ func TestResumed(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		lead, third := boxes[0], boxes[2]
 		for i := range 5 {
-			if _, err := lead.admission(t.Context(), 10+i); err != nil {
+			if _, err := lead.joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 		}
-		until(t, 10*time.Second, "the third has them", func() bool { return third.admissions() == 5 })
+		until(t, 10*time.Second, "the third has them", func() bool { return third.joinTokens() == 5 })
 		if !third.node.Resumed() {
 			t.Error("a server that never was behind counts as behind")
 		}
@@ -23,12 +23,12 @@ func TestResumed(t *testing.T) {
 		third.lan.cutOff(third.id, true)
 		third.start()
 		time.Sleep(time.Minute)
-		if third.node.Resumed() || third.admissions() == 5 || !third.node.Heard().IsZero() {
-			t.Errorf("cut off with %d of 5 records, and up to date: %v, heard %v", third.admissions(), third.node.Resumed(), third.node.Heard())
+		if third.node.Resumed() || third.joinTokens() == 5 || !third.node.Heard().IsZero() {
+			t.Errorf("cut off with %d of 5 records, and up to date: %v, heard %v", third.joinTokens(), third.node.Resumed(), third.node.Heard())
 		}
 		third.lan.cutOff(third.id, false)
 		until(t, time.Minute, "it is up to date", third.node.Resumed)
-		if got := third.admissions(); got != 5 {
+		if got := third.joinTokens(); got != 5 {
 			t.Errorf("up to date with %d of 5 records", got)
 		}
 		if time.Since(third.node.Heard()) > time.Second {
@@ -42,12 +42,12 @@ func TestResumed(t *testing.T) {
 func TestResumedWithoutItsTail(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		old := boxes[0]
-		if _, err := old.admission(t.Context(), 10); err != nil {
+		if _, err := old.joinToken(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
 		old.lan.cutOff(old.id, true)
 		for i := range 3 {
-			go func() { _, _ = old.admission(t.Context(), 20+i) }()
+			go func() { _, _ = old.joinToken(t.Context(), 20+i) }()
 		}
 		next := leaderOf(t, boxes[1:]...)
 		end := old.node.End()
@@ -58,7 +58,7 @@ func TestResumedWithoutItsTail(t *testing.T) {
 		}
 		old.lan.cutOff(old.id, false)
 		until(t, time.Minute, "it is up to date", func() bool { return old.node.Resumed() && old.node.Passed(end) })
-		if got, want := old.admissions(), next.admissions(); got != want {
+		if got, want := old.joinTokens(), next.joinTokens(); got != want {
 			t.Errorf("%d records, and the leader has %d", got, want)
 		}
 	})

@@ -26,7 +26,7 @@ func (t *Transport) noteStored(id raft.ServerID, args *raft.AppendEntriesRequest
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
 
-	end := Mark{args.PrevLogEntry + uint64(len(args.Entries)), args.Term}
+	end := LogPosition{args.PrevLogEntry + uint64(len(args.Entries)), args.Term}
 	refused := t.unstored[id]
 	endsBeforeRefusal := refused.Term == end.Term && end.Index < refused.Index
 	since, isFailing := t.failing[id]

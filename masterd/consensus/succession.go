@@ -63,19 +63,19 @@ type Stance struct {
 	// Stuck is true if a disk problem keeps the server from storing raft's log.
 	Stuck bool
 
-	Follows Office // the leader that the server follows, which may be the server itself
-	Voted   Office // whom the server last voted for, and in which term
-	Heir    Office // target of the server's leadership transfer, and the term being given up
+	Follows        LeaderTerm // the leader that the server follows, which may be the server itself
+	Voted          LeaderTerm // whom the server last voted for, and in which term
+	TransferTarget LeaderTerm // target of the server's leadership transfer, and the term being given up
 }
 
 // Stance returns this node's view of who leads the cluster.
 func (n *Node) Stance() Stance {
-	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), Heir: *n.transferTarget.Load()}
+	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), TransferTarget: *n.transferTarget.Load()}
 	lost, _ := n.lost.Load().(raft.ServerID)
 	leader := n.Leader()
 	s.Led = s.Leads || (leader != "" && leader != lost) || n.isStoringOwnVote()
 	if at := *n.followed.Load(); s.Leads {
-		s.Follows = Office{s.Term, n.cfg.ID}
+		s.Follows = LeaderTerm{s.Term, n.cfg.ID}
 	} else if at.Term == s.Term && at.Leader == leader {
 		s.Follows = at
 	}
@@ -84,7 +84,9 @@ func (n *Node) Stance() Stance {
 
 // isHandingOver reports whether the server has told a successor to take over, and has not stored the
 // successor's term yet. It may already have stepped down.
-func (s Stance) isHandingOver() bool { return s.Heir.Leader != "" && s.Heir.Term == s.Term }
+func (s Stance) isHandingOver() bool {
+	return s.TransferTarget.Leader != "" && s.TransferTarget.Term == s.Term
+}
 
 // watchLeader keeps checking whether the leader is still running, and starts an election if the leader
 // is gone. It runs until ctx is done. If this node is the only voter, it starts an election right away.
@@ -254,7 +256,7 @@ func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
 	}
 	// n.Leader alone is not reliable here, so check n.followed, too. If the old leader's heartbeat
 	// arrives while raft is storing a new term, raft keeps reporting the old leader in the new term.
-	isStillFollowed := now == leader && *n.followed.Load() == Office{term, leader}
+	isStillFollowed := now == leader && *n.followed.Load() == LeaderTerm{term, leader}
 	return n.hasVoted(term) && !isStillFollowed
 }
 

@@ -171,7 +171,7 @@ func TestHandoverWithSlowDisksIsLeftAlone(t *testing.T) {
 					t.Fatalf("round %d: %s follows %q in term %d, campaigns: %t; want %s in term %d",
 						round, b.id, b.node.Leader(), b.node.Term(), b.node.Campaigns(), next.id, term+1)
 				}
-				b.node.TookOffice(next.id)
+				b.node.RecordNewLeader(next.id)
 			}
 		}
 	})

@@ -57,7 +57,7 @@ func (n *Node) listVoterGroups() (groups [][]raft.ServerID) {
 
 // checkLeaderSupport returns an error if a message from o.Leader in o.Term must be refused because no
 // majority of the voters supports that leader. It records a newly accepted leader in n.followed.
-func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
+func (n *Node) checkLeaderSupport(ctx context.Context, o LeaderTerm) error {
 	if o.Term < n.Term() || *n.followed.Load() == o {
 		// Either the leader has already been accepted, or its term is outdated and raft will reply
 		// with the current one.
@@ -78,7 +78,7 @@ func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 }
 
 // checkMajority returns an error if no majority supports a leader.
-func (n *Node) checkMajority(ctx context.Context, o Office) error {
+func (n *Node) checkMajority(ctx context.Context, o LeaderTerm) error {
 	groups := n.listVoterGroups()
 	by := map[raft.ServerID]bool{o.Leader: true}
 	by[n.cfg.ID] = *n.votes.last.Load() == o
@@ -95,7 +95,7 @@ const keyFollowed = "Followed"
 // storeLeader writes to disk which leader this node follows, so that this node accepts the same leader
 // after a restart. Otherwise this node would need other voters to confirm the leader, and those voters
 // may be down by then. This node would then refuse the leader, and the leader would lose its majority.
-func (n *Node) storeLeader(o Office) {
+func (n *Node) storeLeader(o LeaderTerm) {
 	text, err := json.Marshal(o)
 	if err == nil {
 		err = n.cfg.Stable.Set([]byte(keyFollowed), text)
@@ -107,7 +107,7 @@ func (n *Node) storeLeader(o Office) {
 
 // loadLeader returns the leader that storeLeader saved before the last restart. It returns the zero
 // value if none can be read; the node must then confirm its leader with the other voters.
-func loadLeader(s raft.StableStore) (o Office) {
+func loadLeader(s raft.StableStore) (o LeaderTerm) {
 	if text, err := s.Get([]byte(keyFollowed)); err == nil {
 		_ = json.Unmarshal(text, &o)
 	}
@@ -117,7 +117,7 @@ func loadLeader(s raft.StableStore) (o Office) {
 // askSupport queries the other voters, and reports whether a majority supports o.Leader in o.Term. The
 // parameter by is the set of supporters that are already known. Concurrent calls for the same
 // leader and term share one round of queries.
-func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
+func (n *Node) askSupport(ctx context.Context, o LeaderTerm, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	if n.cfg.Hooks.Ask == nil || n.unsupported.isPaused(o.Leader, time.Now()) {
 		return false
 	}
@@ -146,7 +146,7 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 //
 // The argument "by" is the set of known supporters, and findSupport adds to that set. Servers in the
 // argument "without" are not asked.
-func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool, without ...raft.ServerID) bool {
+func (n *Node) findSupport(ctx context.Context, o LeaderTerm, groups [][]raft.ServerID, by map[raft.ServerID]bool, without ...raft.ServerID) bool {
 	others := map[raft.ServerID]bool{}
 	for _, id := range slices.Concat(groups...) {
 		others[id] = true

@@ -70,7 +70,7 @@ func TestG7HighTerm(t *testing.T) {
 		const high = 1 << 50
 		l := newLAN()
 		lead := newBox(t, l, 1)
-		if err := Found(lead.id, lead.disk, lead.snaps, statetest.New(t).S, 1, high); err != nil {
+		if err := Bootstrap(lead.id, lead.disk, lead.snaps, statetest.New(t).S, 1, high); err != nil {
 			t.Fatal(err)
 		}
 		lead.start()

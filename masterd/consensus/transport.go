@@ -105,7 +105,7 @@ type Transport struct {
 	failing      map[raft.ServerID]time.Time // when each server began failing to store entries
 	// The field unstored holds, for each server that failed to write a request to disk, the position of
 	// that request's last entry. If several requests failed in one term, the lowest position is kept.
-	unstored map[raft.ServerID]Mark
+	unstored map[raft.ServerID]LogPosition
 	repaired map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
 	answered map[raft.ServerID]time.Time // when each server last responded
 	refusing map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
@@ -137,7 +137,7 @@ func NewTransport(local raft.ServerID, sender Sender) *Transport {
 		match:        map[raft.ServerID]confirmation{},
 		matchChanged: make(chan struct{}),
 		failing:      map[raft.ServerID]time.Time{},
-		unstored:     map[raft.ServerID]Mark{},
+		unstored:     map[raft.ServerID]LogPosition{},
 		repaired:     map[raft.ServerID]time.Time{},
 		answered:     map[raft.ServerID]time.Time{},
 		refusing:     map[raft.ServerID]bool{},

@@ -11,7 +11,7 @@ func TestRestedFollowerStoresCommitIndex(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
 		for i := range 3 {
 			time.Sleep(time.Minute)
-			if _, err := boxes[0].admission(t.Context(), 10+i); err != nil {
+			if _, err := boxes[0].joinToken(t.Context(), 10+i); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2*DefaultTiming.Commit + DefaultTiming.Hung/4)

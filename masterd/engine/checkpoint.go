@@ -103,11 +103,11 @@ func (r *Run) resumeOperation(ctx context.Context, op Operation, left *Checkpoin
 			return nil, err
 		}
 	}
-	spread, err := r.Master.Republish(ctx)
+	propagation, err := r.Master.Republish(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.ReportSpread(spread)
+	r.ReportPropagation(propagation)
 	return r.RunSteps(ctx, left)
 }
 

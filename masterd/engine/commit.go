@@ -19,7 +19,7 @@ type Command func(u *state.JobUpdate) (kind string, body any)
 func UpdateOnly(u *state.JobUpdate) (kind string, body any) { return state.KindJobUpdate, *u }
 
 // Change commits a raft command on behalf of the job's submitter, and publishes the resulting map.
-func (r *Run) Change(ctx context.Context, kind string, body any) (Spread, error) {
+func (r *Run) Change(ctx context.Context, kind string, body any) (Propagation, error) {
 	return r.Master.Change(ctx, kind, body, r.Job.Actor, r.Job.RequestID)
 }
 
@@ -53,23 +53,23 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 // CommitPhase commits a further command from within a step. The given function builds the command's
 // body. It receives the pending job update, with the log lines collected so far, to include in the
 // body.
-func (r *Run) CommitPhase(ctx context.Context, kind string, body func(*state.JobUpdate) any) (Spread, error) {
+func (r *Run) CommitPhase(ctx context.Context, kind string, body func(*state.JobUpdate) any) (Propagation, error) {
 	return r.commitAndReport(ctx, kind, body(new(r.BuildUpdate())))
 }
 
 // commitAndReport commits a command that carries the job's pending update, and then clears that update.
 // If the command produced a new map, it records in the next update which nodes the map has reached.
-func (r *Run) commitAndReport(ctx context.Context, kind string, body any) (Spread, error) {
-	spread, err := r.Change(ctx, kind, body)
+func (r *Run) commitAndReport(ctx context.Context, kind string, body any) (Propagation, error) {
+	propagation, err := r.Change(ctx, kind, body)
 	if err != nil {
-		return spread, err
+		return propagation, err
 	}
 	r.ClearUpdate()
 	r.repeated = nil
-	if spread.All > 0 { // All is 0 if the command produced no new map
-		r.ReportSpread(spread)
+	if propagation.All > 0 { // All is 0 if the command produced no new map
+		r.ReportPropagation(propagation)
 	}
-	return spread, nil
+	return propagation, nil
 }
 
 // BuildFinalUpdate returns a job update that marks the current operation as successful with the given

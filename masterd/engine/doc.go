@@ -10,7 +10,7 @@
 //  1. Its plan, a function of type [Plan], checks the request against the state. [Run.PrepareCommit]
 //     runs the pre hooks.
 //  2. [Run.Commit] commits the change. The same raft entry stores a [Checkpoint] with the steps that
-//     remain. The master publishes the new map, and a [Spread] reports which nodes enforce it.
+//     remain. The master publishes the new map, and a [Propagation] reports which nodes enforce it.
 //  3. The steps do the remaining work, such as destroying a demoted node's keys, and end with the
 //     post hooks. If a step fails, the change stays in force.
 //
@@ -29,7 +29,7 @@
 // # The end of a job
 //
 // After the job's operations, the engine waits until the services on the nodes have applied the
-// change (Table.Settle). If a node has lost its role, the engine then runs a survey: it asks the other
+// change (Table.AwaitServices). If a node has lost its role, the engine then runs a survey: it asks the other
 // nodes what is left of that node's access (survey.go). A survey that would delay a revocation
 // continues in the background while later jobs run.
 //

@@ -65,7 +65,7 @@ func (r *Run) PrepareCommit(ctx context.Context, n *state.Node, loses bool) erro
 	if err := r.runPreHooks(ctx, n, loses); err != nil {
 		return err
 	}
-	return r.CancelOvertaken(ctx)
+	return r.CancelSuperseded(ctx)
 }
 
 // runPreHooks runs the pre hooks, and returns an error if a hook vetoes the operation. The

@@ -64,14 +64,14 @@ type Backend interface {
 // Publisher commits changes to the replicated state, and delivers the resulting maps to the nodes.
 type Publisher interface {
 	// Change commits a command and publishes the map that it yields.
-	Change(ctx context.Context, kind string, body any, actor, request string) (Spread, error)
+	Change(ctx context.Context, kind string, body any, actor, request string) (Propagation, error)
 	// Republish delivers the newest map again, and reports which nodes have it.
-	Republish(ctx context.Context) (Spread, error)
+	Republish(ctx context.Context) (Propagation, error)
 	// Redistribute is like Republish, but also delivers the whole roster, and makes the nodes rewrite
 	// the files that they derive from the map and the roster.
-	Redistribute(ctx context.Context) (Spread, error)
+	Redistribute(ctx context.Context) (Propagation, error)
 	// Confirm is a cheaper Republish: it asks only the nodes that have not confirmed the newest map.
-	Confirm(ctx context.Context) (Spread, error)
+	Confirm(ctx context.Context) (Propagation, error)
 }
 
 // Nodes contains the calls that the master makes to individual nodes.
@@ -91,8 +91,8 @@ type Nodes interface {
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
 	// KeyDestroy asks a node to destroy its master candidate keys.
 	KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDestroyReply, error)
-	// SSHSettle asks a node to wait until the SSH logins in progress have succeeded or failed.
-	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
+	// AwaitSSHLogins asks a node to wait until the SSH logins in progress have succeeded or failed.
+	AwaitSSHLogins(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
 	// SSHJudge asks a node whether its sshd's configuration would refuse the keys in the request.
 	SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error)
 	// Inspect asks a node for its current state.

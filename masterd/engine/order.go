@@ -49,7 +49,7 @@ func NextJob(s *state.State) *state.Job {
 		return chooseWithSyncPriority(active)
 	}
 
-	own := overtakeRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
+	own := preemptRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
 	if i := slices.IndexFunc(own, func(j *state.Job) bool { return !isReporting(j) }); i > 0 && own[i].IsRootRevocation() {
 		return own[i]
 	}
@@ -69,13 +69,13 @@ func chooseWithSyncPriority(active []*state.Job) *state.Job {
 		return active[0]
 	}
 	ordered := slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsSyncDemotion() && !j.IsRootChange() })
-	return overtakeRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
+	return preemptRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
 }
 
-// overtakeRenewals lets a revocation run ahead of key renewals. It skips the renewals in the queue, and
+// preemptRenewals lets a revocation run ahead of key renewals. It skips the renewals in the queue, and
 // tests the first other job with revokes(). If that job is a revocation, the result is the queue
 // without the renewals. Otherwise the queue is returned unchanged.
-func overtakeRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
+func preemptRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
 	if others := slices.DeleteFunc(slices.Clone(queue), isRenewal); len(others) > 0 && revokes(others[0]) {
 		return others
 	}
@@ -114,16 +114,16 @@ func MustYield(s *state.State, running *state.Job) bool {
 
 // watchSuspension returns a context that is canceled with errSuspended when job id must be suspended. Calling
 // stop terminates the watching goroutine and waits for it to exit.
-func (r *Runner) watchSuspension(ctx context.Context, id int64) (turn context.Context, stop func()) {
-	turn, cancel := context.WithCancelCause(ctx)
+func (r *Runner) watchSuspension(ctx context.Context, id int64) (finishLock context.Context, stop func()) {
+	finishLock, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if r.awaitYield(turn, id) == nil {
+		if r.awaitYield(finishLock, id) == nil {
 			cancel(errSuspended)
 		}
 	}()
-	return turn, func() {
+	return finishLock, func() {
 		cancel(context.Canceled)
 		<-done
 	}
@@ -152,7 +152,9 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 	}
 }
 
-func isSuspended(turn context.Context) bool { return errors.Is(context.Cause(turn), errSuspended) }
+func isSuspended(finishLock context.Context) bool {
+	return errors.Is(context.Cause(finishLock), errSuspended)
+}
 
 // suspendJob sets the status of a suspended job to "waiting", and logs the reason. The job may have a
 // change whose commit is still in flight. That change precedes the status update in the raft log, so

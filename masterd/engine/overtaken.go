@@ -71,10 +71,10 @@ func mayUndo(s *state.State, j *state.Job, revocation opcode.Request) bool {
 	})
 }
 
-// CancelOvertaken cancels the waiting jobs that must not run after this revocation, and reports each in
+// CancelSuperseded cancels the waiting jobs that must not run after this revocation, and reports each in
 // a warning. It commits the warnings before it cancels the jobs, so that a change of master cannot
 // leave a cancellation unreported.
-func (r *Run) CancelOvertaken(ctx context.Context) error {
+func (r *Run) CancelSuperseded(ctx context.Context) error {
 	list := planCancellations(r.State(), r.Job)
 	for _, c := range list {
 		job := fmt.Sprintf("job %d, %s: %s", c.job.ID, strings.Join(c.job.Summary, ", "), c.reason)

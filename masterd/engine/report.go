@@ -217,7 +217,7 @@ func (r *Run) listFinalFindings() (list finding.List) {
 	}
 
 	for _, u := range late {
-		f := r.describeUnconfirmed(u, slices.Contains(r.LastSpread.Slow, u.Node), others-len(late) < candmap.PollQuorum(others))
+		f := r.describeUnconfirmed(u, slices.Contains(r.LastPropagation.Slow, u.Node), others-len(late) < candmap.PollQuorum(others))
 		if slices.Contains(r.advised, u.Node) {
 			f.Remedies = nil
 		}

@@ -33,7 +33,7 @@ func (m *labMaster) Watch() <-chan struct{} { return nil }
 
 func (m *labMaster) Now() time.Time { return m.lab.Now }
 
-func (m *labMaster) Republish(context.Context) (Spread, error) { return Spread{}, nil }
+func (m *labMaster) Republish(context.Context) (Propagation, error) { return Propagation{}, nil }
 
 func (m *labMaster) State() *state.State {
 	m.mu.Lock()
@@ -41,11 +41,11 @@ func (m *labMaster) State() *state.State {
 	return m.lab.S
 }
 
-func (m *labMaster) Change(_ context.Context, kind string, body any, _, _ string) (Spread, error) {
+func (m *labMaster) Change(_ context.Context, kind string, body any, _, _ string) (Propagation, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, err := m.lab.Try(kind, body)
-	return Spread{}, err
+	return Propagation{}, err
 }
 
 const newOp = `{"OP_ID":"OP_NEW"}`
@@ -76,8 +76,8 @@ func (m *labMaster) runJob(ctx context.Context, t *testing.T, plan, step func(*R
 		}}},
 		CheckOptions:  func(*Run) error { return nil },
 		WarnOfCommand: func(*Run, func() (string, any)) {},
-		Settle:        func(context.Context, *Run, error) {},
-		Survey:        func(context.Context, *Run) {},
+		AwaitServices: func(context.Context, *Run, error) {},
+		Scan:          func(context.Context, *Run) {},
 		RecordAccess:  func(context.Context, *Run) error { return nil },
 	}
 	if err := New(m, table, zap.NewNop()).RunJob(ctx, j); !errors.Is(err, ctx.Err()) {
@@ -195,7 +195,7 @@ func TestFindingsNeverFailAJob(t *testing.T) {
 
 func TestUnconfirmedNodeIsAdvisedOnce(t *testing.T) {
 	j := submitAtLevel(t, cluster.MinFeatureLevel, newOp).runJob(t.Context(), t, reportNothing, func(r *Run) {
-		r.ReportSpread(Spread{All: 2, Unreachable: []state.Unreachable{{Node: "a"}, {Node: "b"}}})
+		r.ReportPropagation(Propagation{All: 2, Unreachable: []state.Unreachable{{Node: "a"}, {Node: "b"}}})
 		r.RecordAccess(0, remaining.List{{Node: "a", Reason: remaining.Unreachable, Severity: remaining.Open}}, nil)
 	})
 	list, _ := j.ListFindings()

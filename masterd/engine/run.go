@@ -25,10 +25,10 @@ type Run struct {
 	Update state.JobUpdate // pending changes to the job record, sent with the next commit
 	Began  *state.State    // cluster state before the job's first change, or nil if unknown
 
-	LastSpread Spread           // latest report of which nodes have confirmed the map
-	Late       []cluster.NodeID // nodes whose services this job has already given up waiting for
-	Preview    remaining.List   // in a dry run, the access that would remain after the change
-	Surveyed   time.Time        // when the job began to query the nodes about a revoked role
+	LastPropagation Propagation      // latest report of which nodes have confirmed the map
+	Late            []cluster.NodeID // nodes whose services this job has already given up waiting for
+	Preview         remaining.List   // in a dry run, the access that would remain after the change
+	Scanned         time.Time        // when the job began to query the nodes about a revoked role
 
 	operationState
 	reportState
@@ -42,16 +42,16 @@ type Run struct {
 type operationState struct {
 	opcode.Options
 	planState
-	Index        int                 // index of the current operation in Job.Ops
-	Rejoining    string              // name of the node being re-added, which need not confirm the newest map
-	AdjustSpread func(Spread) Spread // if not nil, corrects the expiry times that ReportSpread reports
+	Index             int                           // index of the current operation in Job.Ops
+	Rejoining         string                        // name of the node being re-added, which need not confirm the newest map
+	AdjustPropagation func(Propagation) Propagation // if not nil, corrects the expiry times that ReportPropagation reports
 
 	// hasSkippedWork is true if the unreachable nodes have missed other work besides receiving the map.
 	// The job then stays incomplete even if those nodes confirm the map later.
 	hasSkippedWork bool
 
-	// hasRecordedSpread is true once the operation has recorded which nodes have the newest map.
-	hasRecordedSpread bool
+	// hasRecordedPropagation is true once the operation has recorded which nodes have the newest map.
+	hasRecordedPropagation bool
 
 	// idle records the nodes that reported during the pre hooks that they have no post hooks. It is nil
 	// if this Run has not run the pre hooks, for example because an earlier master did.
@@ -111,7 +111,7 @@ func (r *Run) runOperations(ctx context.Context) error {
 		r.Update.OpStatus[i] = state.JobRunning
 		result, err := r.runOperation(ctx)
 		if err == nil {
-			err = r.CancelOvertaken(ctx)
+			err = r.CancelSuperseded(ctx)
 		}
 		if err != nil {
 			return err
@@ -149,7 +149,7 @@ func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 	}
 
 	result, err := r.runPlans(ctx, op)
-	if err == nil && op.Has(ops.InForce) && !r.hasRecordedSpread && !r.DryRun {
+	if err == nil && op.Has(ops.InForce) && !r.hasRecordedPropagation && !r.DryRun {
 		err = r.ConfirmMap(ctx)
 	}
 	return result, err

@@ -23,7 +23,7 @@ type Runner struct {
 
 	mu sync.Mutex
 	// backgroundRuns holds the runs that have left the queue during this term to finish in the background, by job
-	// ID. finishSurvey removes each entry when it takes over the job.
+	// ID. finishScan removes each entry when it takes over the job.
 	backgroundRuns map[int64]*Run
 }
 
@@ -37,7 +37,7 @@ func New(m Master, t *Table, log *zap.Logger) *Runner {
 func (r *Runner) Run(ctx context.Context) error {
 	tasks := task.New(ctx)
 	tasks.Go("run jobs", r.runQueue)
-	tasks.Go("finish surveys", r.finishSurveys)
+	tasks.Go("finish surveys", r.finishScans)
 	tasks.Go("cancel jobs", r.finishCancellations)
 	if err := tasks.Wait(); err != nil {
 		return err
@@ -98,10 +98,10 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 		return err
 	}
 
-	turn, endTurn := r.watchSuspension(ctx, j.ID)
-	defer endTurn()
+	finishLock, unlock := r.watchSuspension(ctx, j.ID)
+	defer unlock()
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
-	wanted, stop := r.watchState(turn, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })
+	wanted, stop := r.watchState(finishLock, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })
 	// Turn a panic into a failure of the job. Otherwise every new master would resume the job and
 	// crash, too.
 	err := task.Contain(func() error { return run.runOperations(wanted) })
@@ -110,7 +110,7 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // the next master resumes the job
 	}
-	if isSuspended(turn) {
+	if isSuspended(finishLock) {
 		return r.suspendJob(ctx, run)
 	}
 	if isLeadershipLost(err) {
@@ -124,19 +124,19 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	if err != nil && run.IsCanceling() && !run.HasCommitted() {
 		err = ErrCanceled
 	}
-	return r.finishJob(ctx, turn, run, err)
+	return r.finishJob(ctx, finishLock, run, err)
 }
 
 // finishJob runs after a job's operations: it waits for services and slow nodes, checks what access
 // remains, and records the outcome. It may instead suspend the job or move the job to the background.
 // err is the error of the operations, or nil. The second context is canceled when the job must be
 // suspended.
-func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error {
+func (r *Runner) finishJob(ctx, finishLock context.Context, run *Run, err error) error {
 	err = errors.Join(err, task.Contain(func() error {
-		r.table.Settle(turn, run, err)
+		r.table.AwaitServices(finishLock, run, err)
 		return nil
 	}))
-	if isSuspended(turn) {
+	if isSuspended(finishLock) {
 		return r.suspendJob(ctx, run)
 	}
 
@@ -144,18 +144,18 @@ func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error
 		return r.leaveQueue(ctx, run)
 	}
 
-	complete, surveyErr := r.surveyInQueue(ctx, run)
+	complete, scanErr := r.scanInQueue(ctx, run)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err = errors.Join(err, surveyErr); err == nil && !complete {
+	if err = errors.Join(err, scanErr); err == nil && !complete {
 		// The survey of remaining access was interrupted, so finish it in the background. A failed job
 		// ends right away instead, and reports what it has not checked.
 		return r.leaveQueue(ctx, run)
 	}
 
-	err = errors.Join(err, r.recordAccess(turn, run))
-	if isSuspended(turn) {
+	err = errors.Join(err, r.recordAccess(finishLock, run))
+	if isSuspended(finishLock) {
 		return r.suspendJob(ctx, run)
 	}
 

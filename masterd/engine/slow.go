@@ -21,11 +21,11 @@ var errJobWaits = errors.New("another job waits")
 // listAwaited returns the slow nodes that are worth waiting for: they only need more time to confirm
 // the map, and the job has no other work left on them.
 func (r *Run) listAwaited() (nodes []cluster.NodeID) {
-	if r.LastSpread.AwaitNode == nil || r.hasSkippedWork {
+	if r.LastPropagation.AwaitNode == nil || r.hasSkippedWork {
 		return nil
 	}
 	for _, u := range r.ListUnreachable() {
-		if n := r.State().NodeByName(cluster.Name(u.Node)); n != nil && r.LastSpread.IsWorthWaiting(n.UUID) && r.table.NeedsOnlyMap(r, n) {
+		if n := r.State().NodeByName(cluster.Name(u.Node)); n != nil && r.LastPropagation.IsWorthWaiting(n.UUID) && r.table.NeedsOnlyMap(r, n) {
 			nodes = append(nodes, n.UUID)
 		}
 	}
@@ -39,7 +39,7 @@ func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 func (r *Run) explainSlowNodes() {
 	list := slices.Clone(r.ListUnreachable())
 	for i, u := range list {
-		if slices.Contains(r.LastSpread.Slow, u.Node) {
+		if slices.Contains(r.LastPropagation.Slow, u.Node) {
 			list[i].Answer = health.SlowText
 			r.Update.Unreachable = &list
 		}
@@ -47,7 +47,7 @@ func (r *Run) explainSlowNodes() {
 }
 
 func (r *Run) awaitSlowNodes(ctx context.Context) {
-	task.ForEach(r.listAwaited(), task.Unlimited, func(_ int, node cluster.NodeID) { r.LastSpread.AwaitNode(ctx, node, r.finished) })
+	task.ForEach(r.listAwaited(), task.Unlimited, func(_ int, node cluster.NodeID) { r.LastPropagation.AwaitNode(ctx, node, r.finished) })
 }
 
 // awaitInQueue waits for slow nodes to confirm the map while the job keeps its place in the queue. It

@@ -17,7 +17,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Spread is the result of publishing a map: it reports which nodes the change had reached when the
+// Propagation is the result of publishing a map: it reports which nodes the change had reached when the
 // master stopped waiting. Nodes that are marked offline are not counted. All is 0 if the change
 // produced no new map.
 //
@@ -25,7 +25,7 @@ import (
 // it was removed in the meantime. Unreachable therefore also includes nodes that respond but refuse the
 // map or enforce only part of it; their Answer field gives the reason. The job stores that list, so
 // that its client can report where revoked access may still work, and until when.
-type Spread struct {
+type Propagation struct {
 	Done, All   int                 // number of nodes that have confirmed the change, and of all online nodes
 	Unreachable []state.Unreachable // nodes that did not confirm the change
 	Unsaved     []string            // warnings about nodes that confirmed the map but cannot store it
@@ -63,34 +63,34 @@ type Spread struct {
 // ConfirmMap delivers the newest map to the nodes that have not confirmed it, and records in the job
 // which nodes still do not enforce it.
 func (r *Run) ConfirmMap(ctx context.Context) error {
-	spread, err := r.Master.Confirm(ctx)
-	spread = spread.omitNode(r.Rejoining)
+	propagation, err := r.Master.Confirm(ctx)
+	propagation = propagation.omitNode(r.Rejoining)
 	switch {
 	case err != nil:
 		return err
-	case spread.Done < spread.All:
-		r.ReportSpread(spread)
+	case propagation.Done < propagation.All:
+		r.ReportPropagation(propagation)
 	default:
-		r.recordUnreachable(spread)
+		r.recordUnreachable(propagation)
 	}
 	return nil
 }
 
 // omitNode returns a copy of s in which the given node is neither listed nor counted as unreachable.
-func (s Spread) omitNode(node string) Spread {
+func (s Propagation) omitNode(node string) Propagation {
 	others := slices.DeleteFunc(slices.Clone(s.Unreachable), func(u state.Unreachable) bool { return u.Node == node })
 	s.All -= len(s.Unreachable) - len(others)
 	s.Unreachable = others
 	return s
 }
 
-// ReportSpread adds a progress line that shows which nodes a change has reached, and replaces the job's
+// ReportPropagation adds a progress line that shows which nodes a change has reached, and replaces the job's
 // list of unreachable nodes with the list in s.
-func (r *Run) ReportSpread(s Spread) {
-	if r.AdjustSpread != nil {
-		s = r.AdjustSpread(s)
+func (r *Run) ReportPropagation(s Propagation) {
+	if r.AdjustPropagation != nil {
+		s = r.AdjustPropagation(s)
 	}
-	text := textform.FormatSpread(s.Done, s.All) + describeOffline(r.State())
+	text := textform.FormatPropagation(s.Done, s.All) + describeOffline(r.State())
 	for _, u := range s.Unreachable {
 		if slices.Contains(s.Slow, u.Node) {
 			u.Answer = health.SlowText
@@ -162,7 +162,7 @@ const maxOfflineNamed = 5
 
 // recordUnreachable records in the job which nodes have not confirmed the newest map, and reports the
 // warnings in s.
-func (r *Run) recordUnreachable(s Spread) {
+func (r *Run) recordUnreachable(s Propagation) {
 	// The list must not be nil, because the canonical JSON encoding of an empty list is [], not null.
 	list := append([]state.Unreachable{}, s.Unreachable...)
 	// Shorten the answers here, because the state would truncate them in the middle of a word. The
@@ -171,12 +171,12 @@ func (r *Run) recordUnreachable(s Spread) {
 		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
 	}
 	r.Update.Unreachable = &list
-	r.hasRecordedSpread = true
+	r.hasRecordedPropagation = true
 
 	for _, text := range s.Unsaved {
 		r.ReportWarning("cannot-store", nil, text)
 	}
-	r.LastSpread = s
+	r.LastPropagation = s
 	for _, note := range s.Notes {
 		r.ReportWarning("overruled", nil, textform.TrimNotePrefix(note))
 	}
@@ -199,7 +199,7 @@ func (r *Run) NoteSkippedWork() { r.hasSkippedWork = r.hasSkippedWork || len(r.L
 // node. If the unreachable nodes have missed other work besides receiving the map, the list stays
 // unchanged.
 func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
-	if r.LastSpread.HasConfirmed == nil || r.hasSkippedWork {
+	if r.LastPropagation.HasConfirmed == nil || r.hasSkippedWork {
 		return
 	}
 
@@ -207,7 +207,7 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	cleared := []string{}
 	for _, u := range r.ListUnreachable() {
 		n := r.State().NodeByName(cluster.Name(u.Node))
-		hasCaughtUp := n != nil && r.LastSpread.HasConfirmed(n.UUID) && isProved(n)
+		hasCaughtUp := n != nil && r.LastPropagation.HasConfirmed(n.UUID) && isProved(n)
 		if hasCaughtUp {
 			cleared = append(cleared, u.Node)
 		} else {
@@ -223,7 +223,7 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 }
 
 // isUnresponsive reports whether the node is listed as unreachable and gave no answer at all.
-func (s Spread) isUnresponsive(node cluster.Name) bool {
+func (s Propagation) isUnresponsive(node cluster.Name) bool {
 	for _, u := range s.Unreachable {
 		if u.Node == string(node) && u.Answer == "" {
 			return true
@@ -245,5 +245,5 @@ func (r *Run) ListUnreachable() []state.Unreachable {
 
 // IsAway reports whether n did not respond when the job delivered the map to it.
 func (r *Run) IsAway(n *state.Node) bool {
-	return Spread{Unreachable: r.ListUnreachable()}.isUnresponsive(n.Name)
+	return Propagation{Unreachable: r.ListUnreachable()}.isUnresponsive(n.Name)
 }

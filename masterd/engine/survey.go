@@ -19,16 +19,16 @@ import (
 // and completes the survey in the background. The state records that the job has left the queue, so a
 // new master does not repeat the job's steps after later jobs have run.
 
-// stepSurvey is the value of Job.Step for a job that has left the queue to finish in the background.
+// stepScan is the value of Job.Step for a job that has left the queue to finish in the background.
 // The job's operations are done. The job may still have to wait for slow nodes, and to ask the nodes
 // which revoked access still works.
-const stepSurvey = "survey"
+const stepScan = "survey"
 
 // errRevocationWaits is the cause with which a job's survey of the nodes is canceled when it holds up a
 // queued revocation.
 var errRevocationWaits = errors.New("a revocation waits")
 
-func hasLeftQueue(j *state.Job) bool { return j.Step == stepSurvey }
+func hasLeftQueue(j *state.Job) bool { return j.Step == stepScan }
 
 func revokesRole(op opcode.Request) bool { return op.TakesRole() && !op.DryRun }
 
@@ -43,32 +43,32 @@ func isRevocationWaiting(s *state.State, running int64) bool {
 // job.
 func (r *Run) IsRevocationWaiting() bool { return isRevocationWaiting(r.State(), r.Job.ID) }
 
-// surveyInQueue asks the nodes what access remains, if the job revokes a node's role. The job keeps its
-// place in the queue meanwhile, so surveyInQueue stops and returns false as soon as a revocation is
+// scanInQueue asks the nodes what access remains, if the job revokes a node's role. The job keeps its
+// place in the queue meanwhile, so scanInQueue stops and returns false as soon as a revocation is
 // waiting.
-func (r *Runner) surveyInQueue(ctx context.Context, run *Run) (complete bool, err error) {
+func (r *Runner) scanInQueue(ctx context.Context, run *Run) (complete bool, err error) {
 	if !run.Job.HasOp(revokesRole) {
 		return true, nil
 	}
-	run.Surveyed = run.Now()
+	run.Scanned = run.Now()
 	if isRevocationWaiting(r.master.State(), run.Job.ID) {
 		return false, nil
 	}
 	ctx, stop := r.watchState(ctx, errRevocationWaits, func(s *state.State) bool { return isRevocationWaiting(s, run.Job.ID) })
 	defer stop()
-	err = r.runSurvey(ctx, run)
+	err = r.runScan(ctx, run)
 	return ctx.Err() == nil, err
 }
 
-func (r *Runner) runSurvey(ctx context.Context, run *Run) error {
+func (r *Runner) runScan(ctx context.Context, run *Run) error {
 	return task.Contain(func() error {
-		r.table.Survey(ctx, run)
+		r.table.Scan(ctx, run)
 		return nil
 	})
 }
 
 // leaveQueue stores the results of a job whose operations have succeeded, and hands the job over to
-// finishSurveys, which completes it in the background. The job's steps will not run again, so their
+// finishScans, which completes it in the background. The job's steps will not run again, so their
 // findings become final.
 func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	r.log.Info("job continues beside the queue", zap.Int64("job", run.Job.ID), zap.Strings("summary", run.Job.Summary))
@@ -78,7 +78,7 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 		run.reports[i].afterCommit = false
 	}
 
-	run.Update.Step = new(stepSurvey)
+	run.Update.Step = new(stepScan)
 	// Keep the status "canceling" if a cancellation arrived too late, after the commit.
 	if !run.IsCanceling() || !run.HasCommitted() {
 		run.Update.Status = state.JobRunning
@@ -91,15 +91,15 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	return r.updateActive(ctx, run.Job, run.BuildUpdate())
 }
 
-// finishSurveys completes the jobs that have left the queue, until ctx is done. The jobs wait for slow
+// finishScans completes the jobs that have left the queue, until ctx is done. The jobs wait for slow
 // nodes concurrently, but only one at a time surveys the nodes for remaining access.
-func (r *Runner) finishSurveys(ctx context.Context) error {
+func (r *Runner) finishScans(ctx context.Context) error {
 	var all task.Fanout
 	defer all.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
-	turn := make(chan struct{}, 1)
+	finishLock := make(chan struct{}, 1)
 	begun := map[int64]bool{}
 	for {
 		changed := r.master.Watch()
@@ -108,7 +108,7 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 			active[j.ID] = hasLeftQueue(j)
 			if active[j.ID] && !begun[j.ID] {
 				all.Go(func() {
-					if err := task.Contain(func() error { return r.finishSurvey(ctx, j, turn) }); err != nil {
+					if err := task.Contain(func() error { return r.finishScan(ctx, j, finishLock) }); err != nil {
 						fail(err)
 					}
 				})
@@ -122,7 +122,7 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 	}
 }
 
-func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struct{}) error {
+func (r *Runner) finishScan(ctx context.Context, j *state.Job, finishLock chan struct{}) error {
 	ctx = withPerson(rpc.WithRequestID(ctx, j.RequestID), j)
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}}
 	run.restoreResults()
@@ -133,7 +133,7 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 
 	r.mu.Lock()
 	if earlier := r.backgroundRuns[j.ID]; earlier != nil {
-		run.LastSpread = earlier.LastSpread
+		run.LastPropagation = earlier.LastPropagation
 		run.hasSkippedWork = earlier.hasSkippedWork
 		run.finished = earlier.finished
 	}
@@ -141,11 +141,11 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	r.mu.Unlock()
 
 	run.awaitSlowNodes(ctx)
-	turn <- struct{}{}
-	defer func() { <-turn }()
+	finishLock <- struct{}{}
+	defer func() { <-finishLock }()
 
-	run.Surveyed = run.Now()
-	err := r.runSurvey(ctx, run)
+	run.Scanned = run.Now()
+	err := r.runScan(ctx, run)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

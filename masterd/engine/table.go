@@ -94,17 +94,17 @@ type Table struct {
 	// The engine itself calls the following functions, in this order, before a job ends, so that no
 	// operation can forget them.
 
-	// Settle waits until the services on the nodes have applied the job's changes. The parameter
+	// AwaitServices waits until the services on the nodes have applied the job's changes. The parameter
 	// failed is the error of the job's operations, or nil.
-	Settle func(ctx context.Context, r *Run, failed error)
+	AwaitServices func(ctx context.Context, r *Run, failed error)
 
 	// NeedsOnlyMap reports whether the job is complete on node n as soon as n confirms the map, however
 	// late that happens.
 	NeedsOnlyMap func(r *Run, n *state.Node) bool
 
-	// Survey asks the nodes what is left of the access of a node whose role the job has revoked. It
+	// Scan asks the nodes what is left of the access of a node whose role the job has revoked. It
 	// adds no findings to the job, and may be canceled and run again.
-	Survey func(ctx context.Context, r *Run)
+	Scan func(ctx context.Context, r *Run)
 
 	// RecordAccess records in the job what remains of the access that the job has revoked.
 	RecordAccess func(ctx context.Context, r *Run) error

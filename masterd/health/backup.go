@@ -15,10 +15,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// manyAuthorityChanges is the number of changes to the voters or their keys after which a backup is
+// manySignerChanges is the number of changes to the voters or their keys after which a backup is
 // considered outdated. A restore can catch up with such changes only if there are fewer than
 // candmap.MaxChain. Reporting the backup at half that number leaves time to make a new one.
-const manyAuthorityChanges = candmap.MaxChain / 2
+const manySignerChanges = candmap.MaxChain / 2
 
 var keyKindNames = map[readiness.KeyKind]string{
 	readiness.KindClusterCA: "the cluster's CA", readiness.KindServiceCA: "a CA for services",
@@ -85,7 +85,7 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 
 	if last != nil {
 		b.Newer = listNewerKinds(s, last)
-		b.AuthorityChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.Authority }))
+		b.SignerChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.ChangesSigners }))
 	}
 
 	// Candidates record the backups that they make. But a backup may exist without a record: older
@@ -93,7 +93,7 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 	// Report a missing backup only if both cases are ruled out.
 	hasAllNotes := s.Cluster.FirstLevel >= state.LevelReadiness && s.Head().Version.Epoch == 1
 	switch {
-	case last != nil && len(b.Newer) == 0 && b.AuthorityChanges < manyAuthorityChanges:
+	case last != nil && len(b.Newer) == 0 && b.SignerChanges < manySignerChanges:
 		b.State = readiness.Current
 	case len(b.UnknownOn) > 0, last == nil && !hasAllNotes:
 		b.State = readiness.Unknown
@@ -140,9 +140,9 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 		list = append(list, makeNotice("backup-outdated", nil, last+" is older than "+strings.Join(names, " and "), remedy))
 	}
 
-	if b.AuthorityChanges >= manyAuthorityChanges {
+	if b.SignerChanges >= manySignerChanges {
 		text := fmt.Sprintf("the voters or their keys have changed %d times since %s, "+
-			"and a restore follows fewer than %d such changes", b.AuthorityChanges, last, candmap.MaxChain)
+			"and a restore follows fewer than %d such changes", b.SignerChanges, last, candmap.MaxChain)
 		list = append(list, makeNotice("backup-far-behind", nil, text, remedy))
 	}
 	return list

@@ -40,8 +40,8 @@ func TestLastBackup(t *testing.T) {
 			n[1] = &readiness.BackupNote{Time: n[2].Time.Add(time.Hour), Version: n[2].Version, Index: 1}
 		}, "current [] []"},
 		"many changes": {func(s *state.State, _ notes) {
-			for range manyAuthorityChanges {
-				next := state.ChainEntry{Version: s.Head().Version, Authority: true}
+			for range manySignerChanges {
+				next := state.ChainEntry{Version: s.Head().Version, ChangesSigners: true}
 				next.Version.Version++
 				s.Chain = append(s.Chain, next)
 			}

@@ -68,7 +68,7 @@ func JudgeCluster(h *Assessment) (whole, public Verdict) {
 
 	whole.Findings = sortFindings(whole.Findings)
 	public.Findings = sortFindings(public.Findings)
-	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, listDoubts(h, whole.Services), listReminders(h, whole.Verify))
+	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, listCaveats(h, whole.Services), listReminders(h, whole.Verify))
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public
 }

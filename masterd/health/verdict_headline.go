@@ -15,7 +15,7 @@ import (
 // summarizeFindings returns the level and the headline of a cluster with the findings in list. doubts
 // and reminders are clauses for the headline, and raise no warning. The doubts appear only in place of
 // "All is well". The reminders also follow a headline about other problems.
-func summarizeFindings(h *Assessment, list finding.List, doubts, reminders []string) (level finding.Severity, headline string) {
+func summarizeFindings(h *Assessment, list finding.List, caveats, reminders []string) (level finding.Severity, headline string) {
 	level = PickWorse(h.Level, list.FindWorst())
 
 	switch {
@@ -41,7 +41,7 @@ func summarizeFindings(h *Assessment, list finding.List, doubts, reminders []str
 		}
 	}
 
-	switch caveats := strings.Join(slices.Concat(doubts, reminders), " and "); {
+	switch caveats := strings.Join(slices.Concat(caveats, reminders), " and "); {
 	case caveats != "" && jobs > 0:
 		return finding.Busy, fmt.Sprintf("No problem is known, but %s. Running jobs: %d.", caveats, jobs)
 	case caveats != "":
@@ -94,12 +94,12 @@ func listReminders(h *Assessment, v *LastVerify) (clauses []string) {
 	return clauses
 }
 
-// listDoubts returns the caveats for the status headline, one clause for each. The caveats
+// listCaveats returns the caveats for the status headline, one clause for each. The caveats
 // count the services that are stopped, and those not confirmed to use their current files.
 //
 // Another caveat is added if some checks for revoked access gave no result. It is left out if all those
 // checks are prevented by a permanent part of the site's setup, such as LDAP.
-func listDoubts(h *Assessment, c grants.ServiceCounts) (clauses []string) {
+func listCaveats(h *Assessment, c grants.ServiceCounts) (clauses []string) {
 	add := func(count int, e grants.Evidence) {
 		if count == 1 {
 			clauses = append(clauses, fmt.Sprintf("1 service is %s", e))

@@ -44,14 +44,14 @@ func TestRename(t *testing.T) {
 func TestRenameAndAdmission(t *testing.T) {
 	w := newWorld(t, 2, 1)
 	again := w.lab.Record(2)
-	w.do(state.KindAdmissionCreate, state.AdmissionCreate{Record: again})
+	w.do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: again})
 	wanted := w.lab.Record(7)
-	w.do(state.KindAdmissionCreate, state.AdmissionCreate{Record: wanted})
+	w.do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: wanted})
 	if j := w.finish(w.submit(rename(2, string(wanted.Name)))); j.Status != state.JobError || !strings.Contains(j.Error, "tokens revoke "+wanted.ID.String()) {
 		t.Errorf("job is %s: %s", j.Status, j.Error)
 	}
 	w.finish(w.submit(rename(2, "web.lab.test")))
-	for _, r := range w.State().LiveAdmissions(w.Now()) {
+	for _, r := range w.State().LiveJoinTokens(w.Now()) {
 		if r.ID == again.ID {
 			t.Error("the string for the old name is still good")
 		}

@@ -31,14 +31,14 @@ func redistributeMap(ctx context.Context, r *engine.Run, _ wire.Redistribute) (j
 		return json.RawMessage("null"), nil
 	}
 
-	spread, err := r.Master.Redistribute(ctx)
+	propagation, err := r.Master.Redistribute(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	r.ReportSpread(spread)
-	if len(spread.Problems) > 0 {
-		return nil, fmt.Errorf("not all files follow the cluster's documents:\n%s", strings.Join(spread.Problems, "\n"))
+	r.ReportPropagation(propagation)
+	if len(propagation.Problems) > 0 {
+		return nil, fmt.Errorf("not all files follow the cluster's documents:\n%s", strings.Join(propagation.Problems, "\n"))
 	}
 	return json.RawMessage("null"), nil
 }

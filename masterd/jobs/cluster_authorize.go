@@ -29,7 +29,7 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 		return
 	}
 
-	s := awaitTrials(ctx, r, r.LastSpread)
+	s := awaitTrials(ctx, r, r.LastPropagation)
 	for _, name := range s.NotAskingNodes {
 		r.Report(finding.Finding{
 			Code:     "sshd-not-asking",
@@ -42,7 +42,7 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 
 // awaitTrials polls the nodes as long as any of them is still testing its sshd configuration, and
 // returns the latest result. It gives up after trialTimeout, or when another job is waiting.
-func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spread {
+func awaitTrials(ctx context.Context, r *engine.Run, s engine.Propagation) engine.Propagation {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	for hasTrials(s) && !hasOthersWaiting(r) && task.Pause(ctx, trialPollInterval, nil) == nil {
@@ -59,7 +59,7 @@ func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spr
 	return s
 }
 
-func hasTrials(s engine.Spread) bool {
+func hasTrials(s engine.Propagation) bool {
 	return slices.ContainsFunc(s.NotAskingNodes, func(n cluster.Name) bool { return s.Faults[n].HasCode(fault.SSHDTrial) })
 }
 

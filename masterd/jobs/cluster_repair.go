@@ -116,8 +116,8 @@ type repairer struct {
 	report   verify.Report
 	done     map[string]error // result of each attempted repair, keyed by identifyRepair
 	op       wire.Verify
-	lines    map[string]int // number of log lines for each level and finding text
-	pushed   *engine.Spread // result of the delivery that serves all nodes; nil until it has run
+	lines    map[string]int      // number of log lines for each level and finding text
+	pushed   *engine.Propagation // result of the delivery that serves all nodes; nil until it has run
 	outcomes finding.List
 
 	loggedLines map[string]bool // lines that logOnce has written, keyed by object name and text
@@ -307,23 +307,23 @@ func (m *repairer) planRepair(f *verify.Finding) (string, func(context.Context) 
 // a fault of any node is an error.
 func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 	if m.pushed == nil {
-		spread, err := m.r.Master.Redistribute(ctx)
+		propagation, err := m.r.Master.Redistribute(ctx)
 		if err != nil {
 			return err
 		}
-		m.r.ReportSpread(spread)
-		m.pushed = &spread
+		m.r.ReportPropagation(propagation)
+		m.pushed = &propagation
 	}
 
-	spread := m.pushed
+	propagation := m.pushed
 	var problems []string
-	for _, node := range slices.Sorted(maps.Keys(spread.Faults)) {
+	for _, node := range slices.Sorted(maps.Keys(propagation.Faults)) {
 		if f.Row.Name != "" && f.Row.Name != string(node) {
 			continue
 		}
 
 		// Ignore SSHDRefuses faults, which are reported as separate findings.
-		if faults := spread.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 {
+		if faults := propagation.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 {
 			problems = append(problems, string(node)+": "+faults.JoinTexts())
 		}
 	}
@@ -331,7 +331,7 @@ func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 		return errors.New(strings.Join(problems, "; "))
 	}
 
-	if slices.ContainsFunc(spread.Unreachable, func(u state.Unreachable) bool { return u.Node == f.Row.Name }) {
+	if slices.ContainsFunc(propagation.Unreachable, func(u state.Unreachable) bool { return u.Node == f.Row.Name }) {
 		return errors.New("the node does not answer")
 	}
 	return nil

@@ -109,14 +109,14 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 	began := time.Now()
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		s := g.State() // reread the state, because the node also applies newer changes
-		want := makeSettleRequest(s, n.UUID)
+		want := makeGrantsRequest(s, n.UUID)
 		want.Full = g.full
 		// Let the node wait for at most half of the remaining time, so that its reply arrives before
 		// the timeout.
 		want.WaitMS = min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds()
 
 		asking, cancel := context.WithTimeout(ctx, servicesRound+servicesAnswer)
-		reply, err := g.Master.GrantsSettle(asking, n.UUID, want)
+		reply, err := g.Master.AwaitGrants(asking, n.UUID, want)
 		cancel()
 
 		failed := false
@@ -155,9 +155,9 @@ func listWithheld(s *state.State, id cluster.NodeID) []string {
 	return nil
 }
 
-// makeSettleRequest returns the request that asks node id whether its services are up to date. It holds
+// makeGrantsRequest returns the request that asks node id whether its services are up to date. It holds
 // the digests of the trust data and of the node's grant list, as published in the roster.
-func makeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettleRequest) {
+func makeGrantsRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettleRequest) {
 	roster := s.Roster()
 	if set := roster.Settings(); set != nil {
 		want.Trust = set.Grants

@@ -37,7 +37,7 @@ func newFakeMaster(t *testing.T, report func(context.Context, rpc.GrantsSettleRe
 func (m *fakeMaster) State() *state.State      { return m.s }
 func (m *fakeMaster) Rotator() *rotator.Driver { return m.driver }
 
-func (m *fakeMaster) GrantsSettle(ctx context.Context, _ cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+func (m *fakeMaster) AwaitGrants(ctx context.Context, _ cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	return m.report(ctx, r)
 }
 

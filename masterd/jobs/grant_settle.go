@@ -15,7 +15,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The engine calls settleGrants at the end of each job, to wait until the services on the nodes have
+// The engine calls awaitServices at the end of each job, to wait until the services on the nodes have
 // applied the job's changes. This ensures that a node that loses a role also loses its certificates
 // before the job succeeds, without each operation having to take care of it.
 
@@ -36,7 +36,7 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 			continue
 		}
 
-		was, is := makeSettleRequest(before, n.UUID), makeSettleRequest(after, n.UUID)
+		was, is := makeGrantsRequest(before, n.UUID), makeGrantsRequest(after, n.UUID)
 		if was.List != is.List || (was.Trust != is.Trust && !is.List.IsZero()) {
 			nodes = append(nodes, n)
 		}
@@ -44,11 +44,11 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 	return nodes
 }
 
-// settleGrants waits until the nodes have removed the files of revoked grants and have the newest
+// awaitServices waits until the nodes have removed the files of revoked grants and have the newest
 // certificate revocation lists. It reports the nodes that are still out of date. The parameter
-// failed is the job's error, or nil. settleGrants waits even if the job has failed, because the job
+// failed is the job's error, or nil. awaitServices waits even if the job has failed, because the job
 // may have committed changes.
-func settleGrants(ctx context.Context, r *engine.Run, failed error) {
+func awaitServices(ctx context.Context, r *engine.Run, failed error) {
 	before := r.Began
 	s := r.State()
 	changed := true

@@ -100,7 +100,7 @@ func TestDoubtfulNodesAreAskedAgain(t *testing.T) {
 			}
 		}, []int{3}},
 		"a poll finds a failed reload": {func(r *longReign) {
-			report, _ := r.GrantsSettle(r.t.Context(), node3, rpc.GrantsSettleRequest{})
+			report, _ := r.AwaitGrants(r.t.Context(), node3, rpc.GrantsSettleRequest{})
 			report.Units = []rpc.UnitReport{{Unit: "x.service", Problem: "failed"}}
 			r.Rotator().NoteServices(node3, &report)
 			r.asked()
@@ -144,7 +144,7 @@ func TestIncompleteJobAsksAgainWhenRepeated(t *testing.T) {
 		}
 
 		r.at(3).services.spoil = nil
-		report, _ := r.GrantsSettle(t.Context(), statetest.ID(3), rpc.GrantsSettleRequest{})
+		report, _ := r.AwaitGrants(t.Context(), statetest.ID(3), rpc.GrantsSettleRequest{})
 		r.Rotator().NoteServices(statetest.ID(3), &report)
 		r.asked()
 		if j := r.wantAsked(revoke, 3); len(j.Unreachable) > 0 {

@@ -29,7 +29,7 @@ type serviceSide struct {
 	older       bool                    // it does not follow
 }
 
-func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (report rpc.GrantsReport, err error) {
+func (w *world) AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (report rpc.GrantsReport, err error) {
 	first := statetest.Name(int(node[7])) // it may have another name meanwhile
 	err = w.call(ctx, "services "+string(first), func() error {
 		m := w.machines[node]
@@ -51,7 +51,7 @@ func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 }
 
 func (s *serviceSide) follow(now *state.State, node cluster.NodeID, full bool) {
-	want := makeSettleRequest(now, node)
+	want := makeGrantsRequest(now, node)
 	s.trust, s.list, s.roots = want.Trust, want.List, nil
 	for _, a := range now.Grants.Trust().Authorities {
 		for _, der := range a.Roots {

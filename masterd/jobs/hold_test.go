@@ -16,9 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
-// SSHSettle waits in the time of the test, which is virtual. A machine that is
+// AwaitSSHLogins waits in the time of the test, which is virtual. A machine that is
 // asked again answers as it is then.
-func (w *world) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (reply rpc.SSHSettleReply, err error) {
+func (w *world) AwaitSSHLogins(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (reply rpc.SSHSettleReply, err error) {
 	what, logins := "settle logins of ", &w.machines[node].ssh.logins
 	if r.Clients {
 		what, logins = "settle ssh of ", &w.machines[node].ssh.clients

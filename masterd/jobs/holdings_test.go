@@ -32,14 +32,14 @@ func newHoldingWorld(t *testing.T, level int) *world {
 	own, ofUser := w.lab.Record(2), w.lab.Record(3)
 	own.Person = "bob"
 	ofUser.Actor = state.FormatUserActor("bob")
-	w.do(state.KindAdmissionCreate, state.AdmissionCreate{Record: own})
-	w.do(state.KindAdmissionCreate, state.AdmissionCreate{Record: ofUser})
-	w.do(state.KindAdmissionCreate, state.AdmissionCreate{Record: w.lab.Record(4)})
+	w.do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: own})
+	w.do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: ofUser})
+	w.do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: w.lab.Record(4)})
 	return w
 }
 
 func (w *world) countHoldings() string {
-	return fmt.Sprintf("%d users, %d tokens", len(w.State().RAPI.Users), len(w.State().LiveAdmissions(w.Now())))
+	return fmt.Sprintf("%d users, %d tokens", len(w.State().RAPI.Users), len(w.State().LiveJoinTokens(w.Now())))
 }
 
 func listSubjects(j *state.Job, codes ...finding.Code) (names []string) {

@@ -41,7 +41,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 		return nil, ops.Prereq(alreadyExists, "Node %s is already in the configuration", name)
 	}
 
-	for _, rec := range s.LiveAdmissions(r.Now()) {
+	for _, rec := range s.LiveJoinTokens(r.Now()) {
 		if rec.Name == name && rec.Node != n.UUID {
 			p := ops.Prereq(roles.WrongState, "There is a join token for %s", name)
 			p.Hint = "revoke it first: gnt-node tokens revoke " + rec.ID.String()

@@ -57,7 +57,7 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	body := p.Change(nil)
 	body.Keys = keys
 	body.Candidate = der
-	body.Premise = s.MakePremise(id)
+	body.Precondition = s.MakePrecondition(id)
 
 	defer announcePromotion(r, p)()
 	_, err = r.CommitPhase(ctx, state.KindNodeChange, func(u *state.JobUpdate) any {

@@ -79,7 +79,7 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 		}
 		return endUnchanged(ctx, r, p.Node, left.Results)
 	}
-	change := roleChange{plan: p, precondition: r.Planned.MakePremise(p.Node)}
+	change := roleChange{plan: p, precondition: r.Planned.MakePrecondition(p.Node)}
 	if p.Demotes() {
 		change.voters = roles.VotersAfterLoss(view.MapVoters, p.Node, view.Leader, view.Reachable)
 		change.precondition.MapVoters, change.precondition.RaftVoters = view.MapVoters, view.RaftVoters
@@ -145,7 +145,7 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 // precondition still holds.
 type roleChange struct {
 	plan         roles.Plan
-	precondition *state.Premise
+	precondition *state.Precondition
 	voters       []cluster.NodeID     // the map's voters after a demotion; nil means unchanged
 	keys         *state.CandidateKeys // the new public keys of a promoted node
 	cert         []byte               // the new candidate certificate of a promoted node
@@ -155,7 +155,7 @@ type roleChange struct {
 // signature of an engine.Command.
 func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 	if c.plan.Remove {
-		body := state.NodeRemove{Node: c.plan.Node, Job: u, Premise: c.precondition}
+		body := state.NodeRemove{Node: c.plan.Node, Job: u, Precondition: c.precondition}
 		if c.voters != nil {
 			body.Voters = &c.voters
 		}
@@ -166,7 +166,7 @@ func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 	body.Keys = c.keys
 	body.Candidate = c.cert
 	body.Job = u
-	body.Premise = c.precondition
+	body.Precondition = c.precondition
 	return state.KindNodeChange, body
 }
 

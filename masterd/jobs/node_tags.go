@@ -104,13 +104,13 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 		return result, nil
 	}
 
-	if err := r.CancelOvertaken(ctx); err != nil {
+	if err := r.CancelSuperseded(ctx); err != nil {
 		return nil, err
 	}
 
 	r.WarnOfCommand(func() (string, any) { return command(nil) })
 	kind, body := command(r.BuildFinalUpdate(result))
-	spread, err := r.Change(ctx, kind, body)
+	propagation, err := r.Change(ctx, kind, body)
 	if err != nil {
 		return nil, err
 	}
@@ -121,8 +121,8 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 	}
 	// Grants and scopes select nodes by tag. If either is in use, report which nodes have received the
 	// new map.
-	if s := r.State(); spread.All > 0 && (s.Grants != nil || len(s.HeadMap().ScopeNodes) > 0) {
-		r.ReportSpread(spread)
+	if s := r.State(); propagation.All > 0 && (s.Grants != nil || len(s.HeadMap().ScopeNodes) > 0) {
+		r.ReportPropagation(propagation)
 	}
 	return result, nil
 }

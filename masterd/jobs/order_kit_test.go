@@ -66,15 +66,15 @@ func (w *queueWorld) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	return w.world.Hooks(ctx, c)
 }
 
-func (w *queueWorld) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Spread, error) {
+func (w *queueWorld) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Propagation, error) {
 	if u, _ := body.(state.JobUpdate); w.beforeChange != nil && !u.Status.Ended() {
 		w.beforeChange(ctx)
 	}
-	spread, err := w.world.Change(ctx, kind, body, actor, request)
+	propagation, err := w.world.Change(ctx, kind, body, actor, request)
 	if w.afterChange != nil {
 		w.afterChange(ctx)
 	}
-	return spread, cmp.Or(err, ctx.Err())
+	return propagation, cmp.Or(err, ctx.Err())
 }
 
 // start ends the present master, if there is one, and starts another.

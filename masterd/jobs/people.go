@@ -65,6 +65,6 @@ func makeAdminStep(kind roles.StepKind, do func(context.Context, *engine.Run, *a
 
 func resumeAdmin(r *engine.Run, left *engine.Checkpoint) error {
 	note, err := engine.ReadNote[accessNote](left)
-	r.AdjustSpread = note.Admin.adjustExpiry
+	r.AdjustPropagation = note.Admin.adjustExpiry
 	return err
 }

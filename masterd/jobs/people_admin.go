@@ -43,7 +43,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	after := roles.PreviewPerson(s, op.Name, p.Next, r.Now())
 	lost := roles.CompareAccess(s, after, r.Now())
 	op.former = recordFormerAccess(op.Name, p, lost)
-	r.AdjustSpread = op.former.adjustExpiry
+	r.AdjustPropagation = op.former.adjustExpiry
 
 	change := state.AdminChange{Name: op.Name, Set: p.Next}
 	// Guard against concurrent changes to the person. A removal needs no guard, because it revokes
@@ -130,7 +130,7 @@ func (op *adminRequest) setsLimits() bool {
 // restriction. Merely postponing the expiry is not a restriction.
 func (op *adminRequest) narrowsAccess() bool {
 	was := op.former
-	extends := op.From == nil && op.Until != nil && !was.Ends.IsZero() && op.Until.Truncate(time.Second).After(was.Ends)
+	extends := op.From == nil && op.Until != nil && !was.Expires.IsZero() && op.Until.Truncate(time.Second).After(was.Expires)
 	return was.Narrowed || (!op.New && op.setsLimits() && !extends)
 }
 
@@ -246,9 +246,9 @@ func encodePEM(der []byte) string {
 
 // formerAccess describes the access that a person had before a change.
 type formerAccess struct {
-	Name string    `json:"name"`
-	Ends time.Time `json:"ends,omitzero"`  // when the access would have expired
-	Lost []string  `json:"lost,omitempty"` // fingerprints of the SSH keys that were removed
+	Name    string    `json:"name"`
+	Expires time.Time `json:"ends,omitzero"`  // when the access would have expired
+	Lost    []string  `json:"lost,omitempty"` // fingerprints of the SSH keys that were removed
 
 	Narrowed bool `json:"narrowed,omitempty"` // the change restricts the use of keys that the person keeps
 
@@ -256,7 +256,7 @@ type formerAccess struct {
 }
 
 func recordFormerAccess(name string, p roles.AdminPlan, lost roles.AccessChange) *formerAccess {
-	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&roles.LossLimits != 0}
+	f := &formerAccess{Name: name, Expires: p.Old.Until, Narrowed: lost.SumKept(name)&roles.LossLimits != 0}
 	for _, k := range p.Lost {
 		f.Lost = append(f.Lost, sshkeys.Fingerprint(k))
 	}
@@ -266,7 +266,7 @@ func recordFormerAccess(name string, p roles.AdminPlan, lost roles.AccessChange)
 // adjustExpiry corrects the SSHUntil times of the unreachable nodes, in a copy of s. In s, these times
 // say when the candidates' keys expire on each node. In the copy, they say when the person's keys
 // expire. If f is nil, s is returned unchanged.
-func (f *formerAccess) adjustExpiry(s engine.Spread) engine.Spread {
+func (f *formerAccess) adjustExpiry(s engine.Propagation) engine.Propagation {
 	if f == nil {
 		return s
 	}
@@ -278,8 +278,8 @@ func (f *formerAccess) adjustExpiry(s engine.Spread) engine.Spread {
 			continue
 		}
 
-		if !f.Ends.IsZero() && f.Ends.Before(end) {
-			end = f.Ends
+		if !f.Expires.IsZero() && f.Expires.Before(end) {
+			end = f.Expires
 		}
 		s.Unreachable[i].SSHUntil = new(end.Add(s.Allowance))
 	}

@@ -30,7 +30,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 		return nil, err
 	}
 
-	r.AdjustSpread = new(formerAccess).adjustExpiry
+	r.AdjustPropagation = new(formerAccess).adjustExpiry
 	for _, subject := range req.Subjects {
 		warnOfPersonGrants(r, makeSubjectRequest(req, subject))
 	}
@@ -66,7 +66,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 }
 
 func resumeTeam(r *engine.Run, _ *engine.Checkpoint) error {
-	r.AdjustSpread = new(formerAccess).adjustExpiry
+	r.AdjustPropagation = new(formerAccess).adjustExpiry
 	return nil
 }
 

@@ -17,7 +17,7 @@ func warnOfHoldings(r *engine.Run, command func() (kind string, body any)) {
 	before := r.State()
 	kind, body := command()
 	changesPeople := kind == state.KindAdmin || kind == state.KindAdmins
-	if !changesPeople || len(before.RAPI.Users)+len(before.Admissions) == 0 {
+	if !changesPeople || len(before.RAPI.Users)+len(before.JoinTokens) == 0 {
 		return
 	}
 
@@ -52,7 +52,7 @@ func endHoldings(ctx context.Context, r *engine.Run, next *state.State) {
 		commitEnd(ctx, r, left.People, state.KindRAPIUser, state.RAPIUserChange{Name: u.Name})
 	}
 	for _, t := range r.State().FindHoldings(left.People).Tokens {
-		commitEnd(ctx, r, left.People, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: t.ID})
+		commitEnd(ctx, r, left.People, state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: t.ID})
 	}
 }
 
@@ -71,7 +71,7 @@ func listEndedPeople(r *engine.Run, next *state.State) []string {
 
 // commitEnd commits a command that ends a holding of the given people. A failure makes the job
 // incomplete.
-func commitEnd[C state.RAPIUserChange | state.AdmissionRevoke](ctx context.Context, r *engine.Run, people []string, kind string, body C) {
+func commitEnd[C state.RAPIUserChange | state.JoinTokenRevoke](ctx context.Context, r *engine.Run, people []string, kind string, body C) {
 	_, err := r.Change(ctx, kind, body)
 	if err == nil || cluster.CodeOf(err) == cluster.CodeNotFound {
 		return

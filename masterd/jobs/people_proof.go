@@ -11,10 +11,10 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// surveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what access the
+// scanNodes finds the nodes whose role the job has revoked, and asks all other nodes what access the
 // revoked nodes still have. The revoked nodes themselves are not queried: they may be down, and their
 // answers would prove nothing. The master keeps the collected answers for recordProof.
-func surveyNodes(ctx context.Context, r *engine.Run) {
+func scanNodes(ctx context.Context, r *engine.Run) {
 	var lost []cluster.NodeID
 	for i, raw := range r.Job.Ops {
 		request := opcode.ParseRequest(raw)
@@ -24,11 +24,11 @@ func surveyNodes(ctx context.Context, r *engine.Run) {
 		}
 	}
 	if len(lost) > 0 {
-		r.Master.SurveyNodes(ctx, lost)
+		r.Master.ScanNodes(ctx, lost)
 	}
 }
 
-// recordProof reports what surveyNodes found out about the node whose role was revoked by the operation
+// recordProof reports what scanNodes found out about the node whose role was revoked by the operation
 // with index op. It returns the entries of remaining access that concern that node or its credentials.
 func recordProof(r *engine.Run, op int) remaining.List {
 	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
@@ -36,7 +36,7 @@ func recordProof(r *engine.Run, op int) remaining.List {
 		r.Log(" - RESULT: Node " + string(name) + " is a master candidate, so it has access to the cluster")
 		return nil
 	}
-	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed, Secrets: listRemovedSecrets(r, id)})
+	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Scanned: r.Scanned, Secrets: listRemovedSecrets(r, id)})
 	concernsNode := matchNode(name)
 	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)

@@ -100,7 +100,7 @@ func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remain
 	case part == nil:
 		return nil
 	case len(people) > 0:
-		entries = r.Master.SurveyPeople(ctx, people)
+		entries = r.Master.ScanPeople(ctx, people)
 	case part.fresh:
 		entries = r.Master.RefreshRemaining(ctx)
 	default:
@@ -123,7 +123,7 @@ func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 	record := r.State().Revocations
 	for _, k := range slices.Concat(record.Keys, record.Partial) {
 		isAffected := request.Name == "" || k.Holder.Name == request.Name
-		if k.Holder.Kind == remaining.Person && k.Ends.IsZero() && isAffected && r.HasCommitted() && !k.Time.Before(r.Job.Received) {
+		if k.Holder.Kind == remaining.Person && k.ScheduledExpiry.IsZero() && isAffected && r.HasCommitted() && !k.Time.Before(r.Job.Received) {
 			people = append(people, k.Holder.Name)
 		}
 	}

@@ -39,9 +39,9 @@ func (w *world) DescribeSearch([]string) finding.List { return nil }
 
 func (w *world) PreviewSummary(*state.State, []string) finding.List { return nil }
 
-func (w *world) SurveyPeople(context.Context, []string) remaining.List { return w.remaining }
+func (w *world) ScanPeople(context.Context, []string) remaining.List { return w.remaining }
 
-func (w *world) SurveyNodes(context.Context, []cluster.NodeID) {}
+func (w *world) ScanNodes(context.Context, []cluster.NodeID) {}
 
 func (w *world) ProveLoss(loss access.Loss) access.Proof {
 	s := w.State()

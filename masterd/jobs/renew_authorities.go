@@ -166,7 +166,7 @@ func (o *rotationOrder) selectRotations(all []grants.Rotation) []grants.Rotation
 // loaded new certificates. If order.Vouched is set, the administrator's command counts as their
 // confirmation, and requestRoots first lists those services in a warning.
 func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names []string, order *rotationOrder) error {
-	if order.Vouched && warnOfVouched(r, d.Survey(ctx), names) {
+	if order.Vouched && warnOfVouched(r, d.Scan(ctx), names) {
 		if err := r.FlushLog(ctx); err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names [
 // replaceAuthorities immediately replaces all root certificates of the service CAs in names, without a
 // transition period. It first warns about the services that will lose their connections as a result.
 func replaceAuthorities(ctx context.Context, r *engine.Run, d *rotator.Driver, names []string) error {
-	warnOfCutOff(r, d.Survey(ctx), names)
+	warnOfCutOff(r, d.Scan(ctx), names)
 	if err := r.FlushLog(ctx); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 // dryRunRotation logs what the requested renewal of the service CAs would do.
 func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	d := r.Master.Rotator()
-	in := d.Survey(ctx)
+	in := d.Scan(ctx)
 	old := n.listOldAuthorities(r.State())
 	defer warnOfUnconfirmed(r, old, n.Rotation.selectRotations(d.Rotations()))
 

@@ -219,7 +219,7 @@ func (g *certRotation) commitInChunks(ctx context.Context, body state.NodesCerts
 
 func (g *certRotation) commitCerts(ctx context.Context, body state.NodesCerts) error {
 	_, err := g.CommitPhase(ctx, state.KindNodesCerts, func(u *state.JobUpdate) any { body.Job = u; return body })
-	if errors.Is(err, state.ErrOvertaken) {
+	if errors.Is(err, state.ErrSuperseded) {
 		// A concurrent renewal has changed a node's keys. The next pass retries the work.
 		return nil
 	}

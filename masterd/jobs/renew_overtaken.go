@@ -25,19 +25,19 @@ import (
 // the shared SSH key, and reports who may know the other new keys. All of this is derived from the
 // replicated state, so any master can resume the renewal.
 
-// exposure describes, for one kind of renewed key, who can read the new keys and which renew-crypto
+// keyReaders describes, for one kind of renewed key, who can read the new keys and which renew-crypto
 // option replaces them again.
-type exposure struct {
+type keyReaders struct {
 	option  string
 	readers keyAccess
 }
 
-// exposures lists, for each step of a renewal, which kinds of people and nodes can read the new keys.
+// keyReadersByStep lists, for each step of a renewal, which kinds of people and nodes can read the new keys.
 //
 // The table omits a kind of node if revoking its access replaces the keys anyway: a demotion rotates
 // the service CAs, and a removal rotates the gossip key. A node that is merely demoted is allowed to
 // know the gossip key.
-var exposures = map[roles.StepKind]exposure{
+var keyReadersByStep = map[roles.StepKind]keyReaders{
 	stepRenewCA:          {"--new-cluster-certificate", readsState | asScopedPerson},
 	stepRenewCerts:       {"--new-node-certificates", asRootNode | asPerson | asScopedPerson},
 	stepRenewSigning:     {"--new-signing-keys", asRootNode | asPerson},
@@ -109,7 +109,7 @@ func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 
 	w := findFormerReaders(s, r.Job, findFirstKeyTime(s, r.Job, left), r.Now())
 	for _, h := range w.sortHolders() {
-		known := slices.DeleteFunc(slices.Clone(begun), func(part roles.StepKind) bool { return exposures[part].readers&w[h] == 0 })
+		known := slices.DeleteFunc(slices.Clone(begun), func(part roles.StepKind) bool { return keyReadersByStep[part].readers&w[h] == 0 })
 		if len(known) > 0 {
 			reportKnownKeys(r, h, w[h], formatCommand(op, known))
 		}
@@ -202,7 +202,7 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 func formatCommand(op ops.RenewRequest, parts []roles.StepKind) string {
 	words := []string{"gnt-cluster renew-crypto"}
 	for _, part := range parts {
-		words = append(words, exposures[part].option)
+		words = append(words, keyReadersByStep[part].option)
 		if part == stepRenewAuthorities && op.Authority != "" {
 			words = append(words, "--authority", op.Authority)
 		}

@@ -194,13 +194,13 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 
 	u := r.BuildUpdate()
 	body.Job = &u
-	spread, err := r.Change(ctx, state.KindNodesCerts, body)
+	propagation, err := r.Change(ctx, state.KindNodesCerts, body)
 	if err != nil {
 		return err
 	}
 
 	r.ClearUpdate()
-	r.ReportSpread(spread)
+	r.ReportPropagation(propagation)
 	return nil
 }
 

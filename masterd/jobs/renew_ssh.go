@@ -208,9 +208,9 @@ func (g *SSHRotation) dropCopies(s *state.State) {
 // listBothKeys commits one map that lists the new SSH keys alongside the old ones. Unless g.left.Now is
 // set, it then waits for logins that may still use the old keys.
 func (g *SSHRotation) listBothKeys(ctx context.Context) error {
-	spread, err := g.commitKeys(ctx, g.selectBoth)
+	propagation, err := g.commitKeys(ctx, g.selectBoth)
 	if isRefused(err) { // retry once, because the state may have changed concurrently
-		spread, err = g.commitKeys(ctx, g.selectBoth)
+		propagation, err = g.commitKeys(ctx, g.selectBoth)
 	}
 	if isRefused(err) {
 		// An interrupted rotation has left keys that cannot all be listed in one map. Skip this phase;
@@ -220,7 +220,7 @@ func (g *SSHRotation) listBothKeys(ctx context.Context) error {
 	if err != nil || g.left.Now || !g.hasOldKeys() {
 		return err
 	}
-	return g.holdOldKeys(ctx, spread)
+	return g.holdOldKeys(ctx, propagation)
 }
 
 // hasOldKeys reports whether the map lists keys that will be removed.
@@ -240,11 +240,11 @@ func isRefused(err error) bool {
 // may still accept only the old keys.
 func (g *SSHRotation) retireKeys(ctx context.Context) error {
 	old := g.hasOldKeys()
-	spread, err := g.commitKeys(ctx, g.selectFinal)
+	propagation, err := g.commitKeys(ctx, g.selectFinal)
 	if err != nil || !old || g.State().Params.SSHReach == cluster.ReachNone {
 		return err
 	}
-	for _, u := range spread.Unreachable {
+	for _, u := range propagation.Unreachable {
 		g.ReportWarning("only-old-ssh-keys", finding.AboutNode(u.Node, ""), "may accept none but the SSH keys that were replaced",
 			finding.GiveAdvice("log in to it with a key of your own").WithCondition("until its node daemon answers"))
 	}
@@ -253,7 +253,7 @@ func (g *SSHRotation) retireKeys(ctx context.Context) error {
 
 // commitKeys calls the given function to choose each candidate's SSH keys, and commits all changes in a
 // single new map. It commits nothing if all keys stay the same.
-func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *state.Node) []cluster.SSHKey) (engine.Spread, error) {
+func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *state.Node) []cluster.SSHKey) (engine.Propagation, error) {
 	s := g.State()
 	var body state.SSHKeysChange
 	for _, n := range s.Candidates() {
@@ -268,7 +268,7 @@ func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *s
 	}
 
 	if len(body.Lists) == 0 {
-		return engine.Spread{}, nil
+		return engine.Propagation{}, nil
 	}
 	return g.CommitPhase(ctx, state.KindSSHKeys, func(u *state.JobUpdate) any { body.Job = u; return body })
 }

@@ -29,7 +29,7 @@ const (
 )
 
 // holdOldKeys waits until the old keys can be removed or the renewal is canceled.
-func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (err error) {
+func (g *SSHRotation) holdOldKeys(ctx context.Context, propagation engine.Propagation) (err error) {
 	limit, stop := g.limitHold(ctx)
 	defer stop()
 
@@ -46,7 +46,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 	}
 
 	for {
-		if spread.Done == spread.All {
+		if propagation.Done == propagation.All {
 			floor, stop := context.WithTimeout(limit, overlapFloor)
 			clients = g.listUnsettled(limit, at, clients, true)
 			if len(clients) == 0 {
@@ -68,10 +68,10 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 			return context.Cause(ctx)
 		}
 
-		if spread.Done == spread.All {
+		if propagation.Done == propagation.All {
 			continue
 		}
-		if spread, err = g.Master.Republish(limit); err != nil && limit.Err() == nil {
+		if propagation, err = g.Master.Republish(limit); err != nil && limit.Err() == nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, sto
 func (g *SSHRotation) listUnsettled(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
 	end, _ := ctx.Deadline()
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}
-	answers := task.Collect(nodes, engine.MaxParallelCalls, func(id cluster.NodeID) (rpc.SSHSettleReply, error) { return g.Master.SSHSettle(ctx, id, req) })
+	answers := task.Collect(nodes, engine.MaxParallelCalls, func(id cluster.NodeID) (rpc.SSHSettleReply, error) { return g.Master.AwaitSSHLogins(ctx, id, req) })
 	for _, a := range answers {
 		if a.Err != nil || !a.Value.Settled {
 			left = append(left, a.Item)

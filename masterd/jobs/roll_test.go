@@ -62,7 +62,7 @@ var rollCases = map[string]struct {
 
 // TestG7RollSurvivesItsMaster kills the master before and after each of its
 // calls. The next one always arrives at what was wanted, and at no moment can
-// the master not log in: see spreadMap.
+// the master not log in: see propagateMap.
 func TestG7RollSurvivesItsMaster(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.AvoidRaceDetector(t)

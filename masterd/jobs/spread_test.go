@@ -18,9 +18,9 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
-func (w *world) Confirm(ctx context.Context) (engine.Spread, error) {
+func (w *world) Confirm(ctx context.Context) (engine.Propagation, error) {
 	err := w.call(ctx, "confirm", func() error { return nil })
-	return w.spread(), err
+	return w.propagation(), err
 }
 
 func (w *world) DescribeTrust(n *state.Node, answers bool) state.Unreachable {
@@ -31,10 +31,10 @@ func (w *world) DescribeTrust(n *state.Node, answers bool) state.Unreachable {
 	return state.Unreachable{Node: string(n.Name), RPCUntil: &end, SSHUntil: &end}
 }
 
-func (w *world) spread() engine.Spread {
+func (w *world) propagation() engine.Propagation {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := engine.Spread{PeopleUntil: w.people}
+	s := engine.Propagation{PeopleUntil: w.people}
 	if w.trialAnswers > 0 {
 		w.trialAnswers--
 		s.Faults = map[cluster.Name]fault.List{"slow.test": {{Code: fault.SSHDTrial, Text: "any words"}}}

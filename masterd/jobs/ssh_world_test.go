@@ -145,10 +145,10 @@ func entryOf(m *candmap.Map, id cluster.NodeID) []cluster.SSHKey {
 	return nil
 }
 
-// spreadMap delivers the head to all machines that are up, the master last or
+// propagateMap delivers the head to all machines that are up, the master last or
 // first, and checks that the master can log in to every one of them whatever
 // of them has it already.
-func (w *world) spreadMap() {
+func (w *world) propagateMap() {
 	head := w.lab.S.HeadMap()
 	master := w.machines[head.Master]
 	w.canLogIn("before map " + head.At().String())

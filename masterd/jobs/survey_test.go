@@ -17,16 +17,16 @@ import (
 	"rolekey/rpc"
 )
 
-const slowSurvey = 5 * time.Second
+const slowScan = 5 * time.Second
 
-// surveyNodes takes long for a survey that leaves out slowNode.
-func (w *queueWorld) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
+// scanNodes takes long for a survey that leaves out slowNode.
+func (w *queueWorld) ScanNodes(ctx context.Context, except []cluster.NodeID) {
 	if slices.Contains(except, w.slowNode) {
-		_ = engine.AwaitChannel(ctx, time.After(slowSurvey))
+		_ = engine.AwaitChannel(ctx, time.After(slowScan))
 	}
 }
 
-func inSlowSurvey(t *testing.T, test func(t *testing.T, w *queueWorld, demotion int64)) {
+func inSlowScan(t *testing.T, test func(t *testing.T, w *queueWorld, demotion int64)) {
 	inQueueWorld(t, func(t *testing.T, w *queueWorld) {
 		w.slowNode = statetest.ID(2)
 		w.remaining = remaining.List{makeLineOfNode(2, 4)}
@@ -58,7 +58,7 @@ func TestG4NoRevocationWaitsForSurvey(t *testing.T) {
 		"Ganeti": {state.GanetiSyncActor, modify(5, `"offline":true,"auto_promote":true`)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inSlowSurvey(t, func(t *testing.T, w *queueWorld, _ int64) {
+			inSlowScan(t, func(t *testing.T, w *queueWorld, _ int64) {
 				next := w.ask(c.actor, c.op)
 				if took := w.until(func(s *state.State) bool { return s.Jobs[next].Status.Ended() }); took > 0 {
 					t.Errorf("the revocation took %s", took)
@@ -70,7 +70,7 @@ func TestG4NoRevocationWaitsForSurvey(t *testing.T) {
 
 // TestLateCancellationHoldsUpNoRevocation: the state does not let such a job become running again.
 func TestLateCancellationHoldsUpNoRevocation(t *testing.T) {
-	inSlowSurvey(t, func(t *testing.T, w *queueWorld, demotion int64) {
+	inSlowScan(t, func(t *testing.T, w *queueWorld, demotion int64) {
 		w.do(state.KindJobUpdate, engine.CancelingUpdate(demotion))
 		if took := w.expect(w.ask(rootActor, removeCarol), state.JobSuccess); took > 0 {
 			t.Errorf("the revocation took %s", took)
@@ -79,9 +79,9 @@ func TestLateCancellationHoldsUpNoRevocation(t *testing.T) {
 }
 
 func TestOtherJobsWaitForSurvey(t *testing.T) {
-	inSlowSurvey(t, func(t *testing.T, w *queueWorld, _ int64) {
+	inSlowScan(t, func(t *testing.T, w *queueWorld, _ int64) {
 		w.ask(rootActor, modify(5, `"drained":true,"auto_promote":true,"dry_run":true`))
-		if took := w.expect(w.ask(rootActor, modify(2, `"master_candidate":true`)), state.JobSuccess); took != slowSurvey {
+		if took := w.expect(w.ask(rootActor, modify(2, `"master_candidate":true`)), state.JobSuccess); took != slowScan {
 			t.Errorf("the promotion waited for %s", took)
 		}
 	})
@@ -89,12 +89,12 @@ func TestOtherJobsWaitForSurvey(t *testing.T) {
 
 // TestG7NextMasterOnlyRepeatsSurvey: steps that ran again after later jobs could undo these.
 func TestG7NextMasterOnlyRepeatsSurvey(t *testing.T) {
-	inSlowSurvey(t, func(t *testing.T, w *queueWorld, demotion int64) {
+	inSlowScan(t, func(t *testing.T, w *queueWorld, demotion int64) {
 		w.expect(w.ask(rootActor, removeCarol), state.JobSuccess)
 		synctest.Wait()
 		hooks := len(w.hooks)
 		w.start()
-		if took := w.expect(demotion, state.JobSuccess); took != slowSurvey || len(w.hooks) != hooks {
+		if took := w.expect(demotion, state.JobSuccess); took != slowScan || len(w.hooks) != hooks {
 			t.Errorf("the next master took %s, and the hooks were %v", took, w.hooks)
 		}
 	})

@@ -19,8 +19,8 @@ var Table = &engine.Table{
 		warnOfRecoveryKey(r, command)
 		warnOfHoldings(r, command)
 	},
-	Settle:       settleGrants,
-	NeedsOnlyMap: needsOnlyMap,
-	Survey:       surveyNodes,
-	RecordAccess: recordRemaining,
+	AwaitServices: awaitServices,
+	NeedsOnlyMap:  needsOnlyMap,
+	Scan:          scanNodes,
+	RecordAccess:  recordRemaining,
 }

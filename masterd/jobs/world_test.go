@@ -125,7 +125,7 @@ func newWorld(t *testing.T, n, candidates int) *world {
 		}
 	}
 	w.at(1).hold(g.Node.Keys.SSH[0], cluster.StorageFile)
-	w.spreadMap()
+	w.propagateMap()
 	return w
 }
 
@@ -196,9 +196,9 @@ func (w *world) Now() time.Time {
 	return w.lab.Now
 }
 
-func (w *world) Change(ctx context.Context, kind string, body any, _, _ string) (engine.Spread, error) {
+func (w *world) Change(ctx context.Context, kind string, body any, _, _ string) (engine.Propagation, error) {
 	err := w.call(ctx, "change "+kind, func() error { return w.commit(kind, body) })
-	return w.spread(), err
+	return w.propagation(), err
 }
 
 func (w *world) commit(kind string, body any) error {
@@ -208,7 +208,7 @@ func (w *world) commit(kind string, body any) error {
 	}
 	if w.lab.S.Head().Version != before {
 		w.vouched("map " + w.lab.S.Head().Version.String())
-		w.spreadMap()
+		w.propagateMap()
 		w.handshakes()
 	}
 	close(w.changed)
@@ -226,14 +226,14 @@ func (w *world) do(kind string, body any) {
 	}
 }
 
-func (w *world) Republish(ctx context.Context) (engine.Spread, error) {
+func (w *world) Republish(ctx context.Context) (engine.Propagation, error) {
 	err := w.call(ctx, "republish", func() error { return nil })
-	return w.spread(), err
+	return w.propagation(), err
 }
 
-func (w *world) Redistribute(ctx context.Context) (engine.Spread, error) {
+func (w *world) Redistribute(ctx context.Context) (engine.Propagation, error) {
 	err := w.call(ctx, "redistribute", func() error { return nil })
-	s := w.spread()
+	s := w.propagation()
 	for _, n := range w.State().SortedNodes() {
 		for _, p := range w.machines[n.UUID].problems {
 			s.Problems = append(s.Problems, string(n.Name)+": "+p)

@@ -53,7 +53,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	}
 	if err != nil {
 		st := s.master.State()
-		record := st.Admissions[body.Record]
+		record := st.JoinTokens[body.Record]
 		if cluster.CodeOf(err) == cluster.CodeTokenNodeMismatch {
 			// Make the error's hint suggest a new join token for the name that the machine has asked
 			// for.
@@ -112,7 +112,7 @@ func decodeBody(raw json.RawMessage) (rpc.AdmitBody, error) {
 // the token's admission record, so that other callers learn nothing about that record.
 func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest) error {
 	st := s.master.State()
-	rec, err := st.Admissions.Lookup(body.Record)
+	rec, err := st.JoinTokens.Lookup(body.Record)
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 		return state.NodeAdmit{}, err
 	}
 
-	rec, err := st.Admissions.Lookup(body.Record)
+	rec, err := st.JoinTokens.Lookup(body.Record)
 	if err != nil {
 		return state.NodeAdmit{}, err
 	}

@@ -18,7 +18,7 @@ func (s *Server) Certificate(ctx context.Context, call Call, req rpc.Certificate
 	if err := s.master.Ready(); err != nil {
 		return rpc.CertificateReply{}, err
 	}
-	if call.Ended {
+	if call.Expired {
 		if err := s.mayReturn(call, req); err != nil {
 			return rpc.CertificateReply{}, err
 		}
@@ -69,7 +69,7 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 		return nil
 	}
 
-	rec, ok := st.Admissions.Binding(call.Node, firstKey(st, n, call.Pin))
+	rec, ok := st.JoinTokens.Binding(call.Node, firstKey(st, n, call.Pin))
 	if !ok {
 		return cluster.Errorf(cluster.CodeTokenUnknown, "no admission record has bound this key for node %s", n.Name)
 	}
@@ -88,8 +88,8 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 		return err
 	}
 
-	spent := state.AdmissionSpent{ID: rec.ID, Identity: rec.Bound}
-	_, err := s.master.Change(ctx, state.KindAdmissionSpent, spent, "node "+string(n.Name), call.Request)
+	spent := state.JoinTokenSpent{ID: rec.ID, Identity: rec.Bound}
+	_, err := s.master.Change(ctx, state.KindJoinTokenSpent, spent, "node "+string(n.Name), call.Request)
 	return err
 }
 
@@ -98,10 +98,10 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 // renewed before n first called as a member. The renewed key is then in the roster, but in no admission
 // record.
 func firstKey(st *state.State, n *state.Node, pin cluster.Digest) cluster.Digest {
-	if _, ok := st.Admissions.Binding(n.UUID, pin); ok || !slices.Contains(n.Identity, pin) {
+	if _, ok := st.JoinTokens.Binding(n.UUID, pin); ok || !slices.Contains(n.Identity, pin) {
 		return pin
 	}
-	for _, r := range slices.Backward(st.Admissions.List()) {
+	for _, r := range slices.Backward(st.JoinTokens.List()) {
 		if r.Node == n.UUID && !r.Bound.IsZero() {
 			return r.Bound
 		}

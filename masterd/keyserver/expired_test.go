@@ -25,7 +25,7 @@ func asleep(t *testing.T) *newcomer {
 
 // late calls the keyserver with an identity certificate that has ended.
 func (n *newcomer) late(req rpc.CertificateRequest) (rpc.CertificateReply, error) {
-	return n.s.Certificate(context.Background(), Call{Request: "r3", Node: n.rec.Node, Pin: pinOf(n.t, n.identity), Ended: true}, req)
+	return n.s.Certificate(context.Background(), Call{Request: "r3", Node: n.rec.Node, Pin: pinOf(n.t, n.identity), Expired: true}, req)
 }
 
 // TestExpiredNodeRenews: a node whose certificate has ended gets new certificates, and

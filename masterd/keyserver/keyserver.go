@@ -66,7 +66,7 @@ type Call struct {
 	Exporter [pki.ExporterSize]byte
 	Node     cluster.NodeID // the authenticated caller; zero if the caller is unauthenticated
 	Pin      cluster.Digest // hash of the caller's public identity key
-	Ended    bool           // true if the caller's certificate has expired and is good only for renewal
+	Expired  bool           // true if the caller's certificate has expired and is good only for renewal
 }
 
 // issuer decodes the cluster's CA.

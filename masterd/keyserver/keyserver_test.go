@@ -75,7 +75,7 @@ func TestAdmitRefusals(t *testing.T) {
 		{name: "expired", code: cluster.CodeTokenExpired, prepare: func(n *newcomer) { n.o.lab.Now = n.rec.Expires }, useless: true},
 		{name: "made in the future", code: cluster.CodeTokenExpired, prepare: func(n *newcomer) { n.o.lab.Now = n.rec.Created.AddDate(0, 0, -2) }, useless: true},
 		{name: "revoked", code: cluster.CodeTokenUnknown, prepare: func(n *newcomer) {
-			n.o.lab.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: n.rec.ID})
+			n.o.lab.Do(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: n.rec.ID})
 		}, useless: true},
 		{name: "no identity request", code: cluster.CodeBadFormat, prepare: func(n *newcomer) { n.body.Identity = nil }},
 		{name: "no server request", code: cluster.CodeBadFormat, prepare: func(n *newcomer) { n.body.Server = nil }},
@@ -132,7 +132,7 @@ func TestStrangersLearnNothing(t *testing.T) {
 		"open":    func(*newcomer) {},
 		"bound":   func(n *newcomer) { n.mustAdmit() },
 		"spent":   func(n *newcomer) { n.mustAdmit(); _, _ = n.contact(rpc.CertificateRequest{}) },
-		"revoked": func(n *newcomer) { n.o.lab.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: n.rec.ID}) },
+		"revoked": func(n *newcomer) { n.o.lab.Do(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: n.rec.ID}) },
 		"expired": func(n *newcomer) { n.o.lab.Now = n.rec.Expires.Add(time.Hour) },
 	} {
 		n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})
@@ -220,8 +220,8 @@ func TestWishes(t *testing.T) {
 	o := newOffice(t)
 	o.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	second := statetest.Addr(99)
-	said := pki.Wishes{Secondary: second, SSHPort: 2222, MasterCapable: new(false), VMCapable: new(false)}
-	former := newcomerOf(t, o, 2, pki.RecordSpec{Addresses: []netip.Addr{statetest.Addr(2)}, Wishes: said})
+	said := pki.NodeOptions{Secondary: second, SSHPort: 2222, MasterCapable: new(false), VMCapable: new(false)}
+	former := newcomerOf(t, o, 2, pki.RecordSpec{Addresses: []netip.Addr{statetest.Addr(2)}, NodeOptions: said})
 	former.body.Addresses = append(former.body.Addresses, statetest.Addr(98))
 	if _, err := former.admit(); cluster.CodeOf(err) != cluster.CodeTokenNodeMismatch {
 		t.Errorf("an address that was not said: %v", err)
@@ -239,7 +239,7 @@ func TestWishes(t *testing.T) {
 	if id, err := pki.Identify(cert); err != nil || !slices.Equal(id.Addresses, got.Addresses) {
 		t.Errorf("the certificate is for %v: %v", id.Addresses, err)
 	}
-	again := newcomerOf(t, o, 2, pki.RecordSpec{Node: former.rec.Node, Wishes: pki.Wishes{VMCapable: new(true)}})
+	again := newcomerOf(t, o, 2, pki.RecordSpec{Node: former.rec.Node, NodeOptions: pki.NodeOptions{VMCapable: new(true)}})
 	again.mustAdmit()
 	if f := again.node().Flags; f.MasterCapable || !f.VMCapable {
 		t.Errorf("flags %+v", f)
@@ -263,7 +263,7 @@ func TestReadditionOfACandidate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := o.lab.Try(state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}); cluster.CodeOf(err) != cluster.CodeConflict {
+	if _, err := o.lab.Try(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: rec}); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Errorf("a string for a candidate: %v", err)
 	}
 	o.lab.Do(state.KindNodeChange, state.NodeChange{Node: former.rec.Node, Flags: &state.FlagPatch{MasterCandidate: new(false), Offline: new(true)}})
@@ -315,7 +315,7 @@ func TestFirstContact(t *testing.T) {
 	if err != nil || !bytes.Equal(reply.Gossip, statetest.GossipKey) || len(reply.Certificate) > 0 {
 		t.Fatalf("%v", err)
 	}
-	if !slices.Equal(n.o.calls, []string{"job", state.KindAdmissionSpent}) {
+	if !slices.Equal(n.o.calls, []string{"job", state.KindJoinTokenSpent}) {
 		t.Errorf("calls %q: the job comes first, or a crash between loses it", n.o.calls)
 	}
 	if n.record().State != pki.RecordSpent || !n.node().Joined || !slices.Equal(n.o.jobs, []cluster.Name{statetest.Name(2)}) {
@@ -343,7 +343,7 @@ func TestG7FirstContactAfterACrash(t *testing.T) {
 func TestRefusedContactQueuesNothing(t *testing.T) {
 	n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})
 	n.mustAdmit()
-	n.o.lab.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: n.rec.ID})
+	n.o.lab.Do(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: n.rec.ID})
 	for range 3 {
 		if _, err := n.contact(rpc.CertificateRequest{}); cluster.CodeOf(err) != cluster.CodeTokenUnknown {
 			t.Errorf("a string that was revoked before the first contact: %v", err)

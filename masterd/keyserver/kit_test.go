@@ -72,7 +72,7 @@ func (o *office) Beacon() (candmap.Envelope, bool) { return candmap.Envelope{}, 
 func (o *office) Chain(from cluster.Version) []candmap.Envelope {
 	var out []candmap.Envelope
 	for i, e := range o.lab.S.Chain {
-		if e.Version.Newer(from) && (e.Authority || i == len(o.lab.S.Chain)-1) {
+		if e.Version.Newer(from) && (e.ChangesSigners || i == len(o.lab.S.Chain)-1) {
 			out = append(out, candmap.MapEnvelope(e.Payload))
 		}
 	}
@@ -127,7 +127,7 @@ func newcomerOf(t *testing.T, o *office, i int, spec pki.RecordSpec) *newcomer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.lab.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: rec})
+	o.lab.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: rec})
 	o.calls = nil
 	n := &newcomer{
 		t: t, o: o, s: New(o, func() time.Time { return o.lab.Now }), rec: rec, seed: seed, server: key(t), identity: key(t),
@@ -173,7 +173,7 @@ func (n *newcomer) mustAdmit() rpc.AdmitReply {
 	return reply
 }
 
-func (n *newcomer) record() pki.Record { return n.o.lab.S.Admissions[n.rec.ID] }
+func (n *newcomer) record() pki.Record { return n.o.lab.S.JoinTokens[n.rec.ID] }
 
 func (n *newcomer) node() *state.Node { return n.o.lab.S.Node(n.rec.Node) }
 

@@ -17,7 +17,7 @@ func TestMachineWithARevokedTokenGetsNoGrants(t *testing.T) {
 		t.Fatalf("a joining node is refused: %v", err)
 	}
 
-	n.o.lab.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: n.rec.ID})
+	n.o.lab.Do(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: n.rec.ID})
 	if _, err := n.s.Grants(call, rpc.GrantsRequest{}); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Errorf("got %v, want a refusal", err)
 	}

@@ -33,8 +33,8 @@ func (l *Leader) checkOwnNoded(ctx context.Context) error {
 	return nil
 }
 
-// changesAuthority reports whether a command changes the voters or signing keys.
-func changesAuthority(body any) bool {
+// changesSigners reports whether a command changes the voters or signing keys.
+func changesSigners(body any) bool {
 	switch c := body.(type) {
 	case state.SetVoters:
 		return true

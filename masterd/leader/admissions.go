@@ -9,15 +9,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// admissions is the state for delivering maps whose only change is a new node. Such maps revoke
+// joinDeliveries is the state for delivering maps whose only change is a new node. Such maps revoke
 // nothing, so they can wait and are delivered one at a time. If several are waiting, only the newest is
 // sent. Other maps never wait in this queue.
-type admissions struct {
+type joinDeliveries struct {
 	waiting   atomic.Int32
 	delivered cluster.Version // version of the last map sent; guarded by Leader.delivering
 }
 
-// maxCatchUps limits how many times deliverAdmission postpones its delivery to collect the signatures
+// maxCatchUps limits how many times deliverJoin postpones its delivery to collect the signatures
 // for maps that were committed in the meantime.
 const maxCatchUps = 10
 
@@ -28,12 +28,12 @@ func addsNewNode(body any) bool {
 	return ok && a.Incarnation == 1
 }
 
-// deliverAdmission sends all nodes a map whose only change is a new node. v is the version of that map;
+// deliverJoin sends all nodes a map whose only change is a new node. v is the version of that map;
 // if there is a newer map, the newer one is sent instead. If another call has already sent version v or
-// later, deliverAdmission returns the zero Outcome. The argument before is the roster that the nodes
+// later, deliverJoin returns the zero Outcome. The argument before is the roster that the nodes
 // held prior to the change.
-func (l *Leader) deliverAdmission(ctx context.Context, v cluster.Version, before *candmap.Roster) Outcome {
-	a := &l.admissions
+func (l *Leader) deliverJoin(ctx context.Context, v cluster.Version, before *candmap.Roster) Outcome {
+	a := &l.joinDeliveries
 	// This wait needs no cancellation, because the delivery that holds the lock has a timeout.
 	l.delivering <- struct{}{}
 	defer func() { <-l.delivering }()

@@ -12,8 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// GrantsSettle implements engine.Master; see pusher.fetchServices.
-func (w worker) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+// AwaitGrants implements engine.Master; see pusher.fetchServices.
+func (w worker) AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	return w.l.push.fetchServices(ctx, node, r)
 }
 
@@ -41,7 +41,7 @@ func (p *pusher) fetchServices(ctx context.Context, node cluster.NodeID, r rpc.G
 	}
 	defer time.AfterFunc(slowAnswer, func() { p.startBackground(probe) }).Stop()
 
-	report, err := p.call.GrantsSettle(ctx, node, r)
+	report, err := p.call.AwaitGrants(ctx, node, r)
 	if errors.Is(err, context.DeadlineExceeded) && isRunning.Load() {
 		err = fmt.Errorf("%w (%w)", verify.ErrSlow, err)
 	}

@@ -19,7 +19,7 @@ type unreportingNode struct {
 	clockDelay time.Duration
 }
 
-func (unreportingNode) GrantsSettle(ctx context.Context, _ cluster.NodeID, _ rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+func (unreportingNode) AwaitGrants(ctx context.Context, _ cluster.NodeID, _ rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	<-ctx.Done()
 	return rpc.GrantsReport{}, ctx.Err()
 }

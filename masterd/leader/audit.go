@@ -38,11 +38,11 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	switch b := c.body.(type) {
 	case state.Tick:
 		return e, !c.result.Version.IsZero()
-	case state.AdmissionSpent:
-		e.Act = audit.AdmissionSpent
+	case state.JoinTokenSpent:
+		e.Act = audit.JoinTokenSpent
 		e.Target = b.ID.String()
 	case state.NodeAdmit:
-		e.Act = audit.AdmissionUsed
+		e.Act = audit.JoinTokenUsed
 		e.Target = string(b.Name)
 		e.After = audit.Values{"record": b.Record.String(), "uuid": b.Node.String()}
 	case state.ParamsChange:
@@ -58,7 +58,7 @@ func (c committed) buildEvent() (audit.Event, bool) {
 		if b.Only != nil {
 			e.Target = b.Only.Name
 		}
-	case state.RestartTurnChange:
+	case state.RestartPermitChange:
 		e.Target = b.Unit
 		e.After = audit.Values{"node": string(c.before.NameOf(b.Node))}
 	case state.NarrowedRevoke:
@@ -236,8 +236,8 @@ func (c committed) buildHoldingEvents() (list []audit.Event) {
 		}
 	}
 	for _, t := range ended.Tokens {
-		if c.after.Admissions[t.ID].State == pki.RecordRevoked {
-			add(committed{c.before, c.after, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: t.ID}, c.result})
+		if c.after.JoinTokens[t.ID].State == pki.RecordRevoked {
+			add(committed{c.before, c.after, state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: t.ID}, c.result})
 		}
 	}
 	return list

@@ -83,7 +83,7 @@ func (l *Leader) CheckVoterClocks(ctx context.Context) error {
 // differ too much for the resulting map to be signed. A committed map that cannot be signed would block
 // all later maps.
 func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) error {
-	p := state.FindPremise(body)
+	p := state.FindPrecondition(body)
 	if takesRole := p != nil && len(p.RaftVoters) > 0; !takesRole && kind != state.KindParamsChange {
 		return nil
 	}

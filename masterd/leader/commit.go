@@ -15,13 +15,13 @@ import (
 // commitCommand commits a command through raft, and writes to the audit log who requested it and what
 // it changed. If meta.Time is zero, the current time is used.
 func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
-	if meta.Actor == selfActor && changesAuthority(body) {
+	if meta.Actor == selfActor && changesSigners(body) {
 		if err := l.checkOwnNoded(ctx); err != nil {
 			return state.Result{}, err
 		}
 	}
 
-	if p := state.FindPremise(body); p != nil && len(p.RaftVoters) > 0 {
+	if p := state.FindPrecondition(body); p != nil && len(p.RaftVoters) > 0 {
 		release, err := l.holdVoters(ctx, p)
 		if err != nil {
 			return state.Result{}, err

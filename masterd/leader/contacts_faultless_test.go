@@ -13,7 +13,7 @@ import (
 
 func TestFaultlessContact(t *testing.T) {
 	unfinished := fault.Fault{Code: fault.Unfinished}
-	overtaken := cluster.Errorf(cluster.CodeMapOlder, "the beacon is for an older map")
+	superseded := cluster.Errorf(cluster.CodeMapOlder, "the beacon is for an older map")
 	for name, tc := range map[string]struct {
 		ack  *rpc.MapAck
 		err  error
@@ -22,8 +22,8 @@ func TestFaultlessContact(t *testing.T) {
 		"not asked yet":         {nil, nil, true},
 		"enforces":              {&rpc.MapAck{Enforced: true}, nil, true},
 		"is applying":           {&rpc.MapAck{Faults: fault.List{unfinished}}, nil, true},
-		"an overtaken beacon":   {&rpc.MapAck{Enforced: true}, overtaken, true},
-		"never accepted a map":  {nil, overtaken, false},
+		"an overtaken beacon":   {&rpc.MapAck{Enforced: true}, superseded, true},
+		"never accepted a map":  {nil, superseded, false},
 		"stopped answering":     {&rpc.MapAck{Enforced: true}, errors.New("timeout"), false},
 		"does not enforce":      {&rpc.MapAck{}, nil, false},
 		"applying with a fault": {&rpc.MapAck{Faults: fault.List{unfinished, {Code: fault.NotApplied}}}, nil, false},

@@ -173,14 +173,14 @@ func (l *Leader) FindMargins() clocks.Margins {
 // to guarantee any expiry, it clears the times and stores the reason in u.EndUnknown.
 func applyMargin(u *state.Unreachable, m clocks.Margin) {
 	convert := func(expiry *time.Time) *time.Time {
-		if expiry == nil || m.Doubt != "" {
+		if expiry == nil || m.Uncertainty != "" {
 			return nil
 		}
 		return stampTime(m.StateEnd(*expiry))
 	}
 	u.RPCUntil = convert(u.RPCUntil)
 	u.SSHUntil = convert(u.SSHUntil)
-	u.EndUnknown = m.Doubt
+	u.EndUnknown = m.Uncertainty
 }
 
 func stampTime(t time.Time) *time.Time {

@@ -71,12 +71,12 @@ type Leader struct {
 	workLocks
 
 	// The remaining fields hold the state of individual tasks, and are documented with their types.
-	watch      nodeWatch
-	disks      diskFaults
-	unrecorded unrecorded
-	running    runningClock
-	restarts   restartQueues
-	admissions admissions
+	watch          nodeWatch
+	disks          diskFaults
+	unrecorded     unrecorded
+	running        runningClock
+	restarts       restartQueues
+	joinDeliveries joinDeliveries
 	reconcilerState
 }
 

@@ -149,7 +149,7 @@ func newReignAtAnyLevel(t *testing.T, lab *statetest.Lab) *reign {
 	t.Helper()
 	r := &reign{t: t, world: newNodeds(), keys: &keyTwin{}, began: time.Now()}
 	id, disk, snaps := consensus.ServerID(statetest.ID(1), 1), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	if err := consensus.Found(id, disk, snaps, lab.S, 1, 1); err != nil {
+	if err := consensus.Bootstrap(id, disk, snaps, lab.S, 1, 1); err != nil {
 		t.Fatal(err)
 	}
 	node, err := consensus.Open(t.Context(), consensus.Config{

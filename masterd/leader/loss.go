@@ -22,7 +22,7 @@ import (
 //
 // When the revocation was planned, the voters in p were used to verify that a majority remains.
 // holdVoters therefore fails if raft's current voters differ from those in p.
-func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func(), err error) {
+func (l *Leader) holdVoters(ctx context.Context, p *state.Precondition) (release func(), err error) {
 	select {
 	case l.moving <- struct{}{}:
 	case <-ctx.Done():
@@ -64,8 +64,8 @@ const voteMoveLimit = time.Second
 // has moved. Without the move, the cluster would go from three voters to one and back to three, and in
 // between the failure of one machine could stop the cluster. The caller must hold l.moving.
 func (l *Leader) prepareLoss(kind string, body any) any {
-	premise := *state.FindPremise(body)
-	spare, ok := l.findSpare(premise.Node)
+	precondition := *state.FindPrecondition(body)
+	spare, ok := l.findSpare(precondition.Node)
 	if !ok {
 		return body
 	}
@@ -73,23 +73,23 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 		return body // the command will be refused anyway, so leave the vote where it is
 	}
 
-	if err := l.moveVote(premise.Node, spare); err != nil {
+	if err := l.moveVote(precondition.Node, spare); err != nil {
 		l.cfg.Log.Warn("a vote has not moved before the loss of a role", zap.Error(err))
 	}
 
-	premise.MapVoters = l.cfg.Raft.State().Voters()
-	if slices.Contains(premise.MapVoters, premise.Node) {
+	precondition.MapVoters = l.cfg.Raft.State().Voters()
+	if slices.Contains(precondition.MapVoters, precondition.Node) {
 		return body
 	}
 
 	switch c := body.(type) {
 	case state.NodeChange:
 		c.Voters = nil
-		c.Premise = &premise
+		c.Precondition = &precondition
 		return c
 	case state.NodeRemove:
 		c.Voters = nil
-		c.Premise = &premise
+		c.Precondition = &precondition
 		return c
 	}
 	return body

@@ -33,8 +33,8 @@ type Nodes interface {
 	CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error)
 	// Repair asks a node to repair its local files.
 	Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error)
-	// SSHSettle asks a node to wait until the SSH logins in progress have been accepted or refused.
-	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
+	// AwaitSSHLogins asks a node to wait until the SSH logins in progress have been accepted or refused.
+	AwaitSSHLogins(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
 	// SeekInReport and SeekInRootKeys ask a node for replies that list the named keys first.
 	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
 	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)

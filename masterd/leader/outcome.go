@@ -50,8 +50,8 @@ func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
 }
 
 // summarizeOutcome converts an Outcome to the form in which a job reports it.
-func (w worker) summarizeOutcome(o Outcome) engine.Spread {
-	s := engine.Spread{
+func (w worker) summarizeOutcome(o Outcome) engine.Propagation {
+	s := engine.Propagation{
 		Done:        len(o.effective),
 		All:         len(o.effective) + len(o.missed),
 		Unreachable: w.l.listUnreachable(o),

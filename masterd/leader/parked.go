@@ -54,8 +54,8 @@ func (l *Leader) checkParked(kind, actor string) error {
 	case state.KindFeatureLevel,
 		state.KindNodeChange,                     // the hold tag
 		state.KindSetMaster, state.KindSetVoters, // a failover, and the replacement of a dead voter
-		state.KindRestartTurn, // a service may need a restart to use its renewed certificate
-		state.KindOverruled:   // suspends the revoked access that a recovery has brought back
+		state.KindRestartPermit, // a service may need a restart to use its renewed certificate
+		state.KindOverruled:     // suspends the revoked access that a recovery has brought back
 		if actor == selfActor {
 			return nil
 		}

@@ -35,8 +35,8 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 
 	before := l.cfg.Keeper.View().Roster
 	if addsNewNode(body) {
-		l.admissions.waiting.Add(1)
-		defer l.admissions.waiting.Add(-1)
+		l.joinDeliveries.waiting.Add(1)
+		defer l.joinDeliveries.waiting.Add(-1)
 	}
 
 	result, err := l.commitCommand(ctx, kind, body, meta)
@@ -81,7 +81,7 @@ func (l *Leader) checkClock(ctx context.Context) error {
 // The argument request is the request ID to send with the map. The flag admission is true if the map
 // only adds a new node. The argument before is the roster as it was prior to that change.
 func (l *Leader) publishMap(
-	ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster,
+	ctx context.Context, v cluster.Version, request string, isJoin bool, before *candmap.Roster,
 ) (Outcome, error) {
 	var o Outcome
 	var err error
@@ -105,8 +105,8 @@ func (l *Leader) publishMap(
 		// Return a panic as an error. Otherwise the caller would take the empty outcome to mean that no
 		// node missed the map.
 		err = l.push.containPanic(func() error {
-			if admission {
-				o = l.deliverAdmission(term, v, before)
+			if isJoin {
+				o = l.deliverJoin(term, v, before)
 			} else {
 				o = l.push.deliverToAll(term, d, nil)
 			}
@@ -254,7 +254,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 			return nil
 		}
 
-		env, err = collectSignatures(ctx, l.requestSignature, listVoters(signing...), listAuthorities(signing), env, req)
+		env, err = collectSignatures(ctx, l.requestSignature, listVoters(signing...), listSigners(signing), env, req)
 		if err == nil {
 			break
 		}

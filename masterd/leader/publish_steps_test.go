@@ -46,10 +46,10 @@ func TestG3OnlyAdmissionsWait(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			lab := labOf(t, 1, 120)
 			record := lab.Record(3)
-			lab.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
-			admission := statetest.Node(3)
-			admission.Record = record.ID
-			bodies := map[string]any{state.KindNodeAdmit: admission, state.KindNodeRemove: state.NodeRemove{Node: statetest.ID(2)}}
+			lab.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: record})
+			isJoin := statetest.Node(3)
+			isJoin.Record = record.ID
+			bodies := map[string]any{state.KindNodeAdmit: isJoin, state.KindNodeRemove: state.NodeRemove{Node: statetest.ID(2)}}
 
 			r := newIdleReign(t, lab)
 			r.l.publishing <- struct{}{}
@@ -66,7 +66,7 @@ func TestG3OnlyAdmissionsWait(t *testing.T) {
 			}
 			check := func(when string, signing, waiting int32, isDelivered bool) {
 				time.Sleep(time.Second)
-				got := progress{r.l.signing.Load(), r.l.admissions.waiting.Load(), r.version(1).Newer(lab.S.Head().Version)}
+				got := progress{r.l.signing.Load(), r.l.joinDeliveries.waiting.Load(), r.version(1).Newer(lab.S.Head().Version)}
 				if want := (progress{signing, waiting, isDelivered}); got != want {
 					t.Errorf("%s, %s: got signing, waiting and delivered %v, want %v", kind, when, got, want)
 				}
@@ -90,7 +90,7 @@ func TestCommandWithoutAMapDeliversNothing(t *testing.T) {
 		lab := statetest.New(t)
 		r := newIdleReign(t, lab)
 
-		_, _, err := r.l.Change(t.Context(), state.KindAdmissionCreate, state.AdmissionCreate{Record: lab.Record(2)}, state.Meta{Actor: "test"})
+		_, _, err := r.l.Change(t.Context(), state.KindJoinTokenCreate, state.JoinTokenCreate{Record: lab.Record(2)}, state.Meta{Actor: "test"})
 		if got := r.version(1); !got.IsZero() || err != nil {
 			t.Errorf("got map %s delivered, error %v; want neither", got, err)
 		}
@@ -99,15 +99,15 @@ func TestCommandWithoutAMapDeliversNothing(t *testing.T) {
 
 // TestFailedPublicationDeliversNothing: confirmations of the old map would count for the new one.
 func TestFailedPublicationDeliversNothing(t *testing.T) {
-	for _, isAdmission := range []bool{false, true} {
+	for _, isJoin := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			lab := labOf(t, 1, 120)
 			r := newIdleReign(t, lab)
 			r.l.publishing <- struct{}{}
 
-			o, err := r.l.publishMap(t.Context(), lab.S.Head().Version, "", isAdmission, nil)
+			o, err := r.l.publishMap(t.Context(), lab.S.Head().Version, "", isJoin, nil)
 			if len(o.effective) > 0 || !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("admission %t: got confirmations of %v, error %v; want none and the end of the term", isAdmission, o.effective, err)
+				t.Errorf("admission %t: got confirmations of %v, error %v; want none and the end of the term", isJoin, o.effective, err)
 			}
 		})
 	}

@@ -62,7 +62,7 @@ func (l *Leader) ensureCredentials(ctx context.Context) {
 func (l *Leader) publishHead(ctx context.Context) {
 	// If a change is collecting signatures or adding a node, leave the delivery to that change, so that
 	// the map is not sent twice.
-	if !l.hasUnpublished() || l.signing.Load() > 0 || l.admissions.waiting.Load() > 0 {
+	if !l.hasUnpublished() || l.signing.Load() > 0 || l.joinDeliveries.waiting.Load() > 0 {
 		return
 	}
 	head := l.cfg.Raft.State().Head().Version
@@ -92,7 +92,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 			continue
 		}
 
-		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || (l.admissions.waiting.Load() > 0 && !c.At.IsZero())) {
+		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || (l.joinDeliveries.waiting.Load() > 0 && !c.At.IsZero())) {
 			continue // a delivery is already under way, and a second one would only slow a busy node down
 		}
 

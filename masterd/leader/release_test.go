@@ -24,11 +24,11 @@ func (r *reign) removePerson(name string) []state.Unreachable {
 	if _, err := w.Change(r.t.Context(), state.KindAdmin, state.AdminChange{Name: name, Set: &person}, "root", "add"); err != nil {
 		r.t.Fatal(err)
 	}
-	spread, err := w.Change(r.t.Context(), state.KindAdmin, state.AdminChange{Name: name}, "root", "remove")
+	propagation, err := w.Change(r.t.Context(), state.KindAdmin, state.AdminChange{Name: name}, "root", "remove")
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return spread.Unreachable
+	return propagation.Unreachable
 }
 
 // TestTooOldNodeConfirmsNothing: the node is silent when the term begins, returns with an old release,

@@ -29,9 +29,9 @@ type accessWatch struct {
 	// of the revoked keys; see beginProof.
 	proofs map[*[]string]bool
 
-	// listSightings extracts the remaining access from a node's report. askNodes rebuilds it from the
+	// listReportedAccess extracts the remaining access from a node's report. askNodes rebuilds it from the
 	// current state each time it queries nodes.
-	listSightings access.SightingsFunc
+	listReportedAccess access.ReportedAccessFunc
 
 	sought soughtCache // has its own lock
 

@@ -45,17 +45,17 @@ func (w *accessWatch) addProofKeys(keys []string) (all []string) {
 	return all
 }
 
-// SurveyPeople implements access.Prover.
-func (w worker) SurveyPeople(ctx context.Context, people []string) remaining.List {
+// ScanPeople implements access.Prover.
+func (w worker) ScanPeople(ctx context.Context, people []string) remaining.List {
 	in := w.l.observeAccess()
 	defer w.l.access.beginProof(access.ListKeysOfPeople(in, people))()
 	return w.l.refreshRemaining(ctx, in, true)
 }
 
-// SurveyNodes implements access.Prover. The calling job has just tried to send its map to all nodes, so
-// SurveyNodes skips the nodes for which the last attempt failed. Offline nodes get only givenUpTimeout
+// ScanNodes implements access.Prover. The calling job has just tried to send its map to all nodes, so
+// ScanNodes skips the nodes for which the last attempt failed. Offline nodes get only givenUpTimeout
 // to answer.
-func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
+func (w worker) ScanNodes(ctx context.Context, except []cluster.NodeID) {
 	l := w.l
 	in := w.l.observeAccess()
 	defer l.access.beginProof(access.ListKeysOfNodes(in, except))()

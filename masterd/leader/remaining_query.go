@@ -58,7 +58,7 @@ func (l *Leader) askNodes(ctx context.Context, in access.Input, questions map[cl
 	defer cancel()
 
 	l.access.mu.Lock()
-	l.access.listSightings = access.MakeSightingsFunc(in)
+	l.access.listReportedAccess = access.MakeReportedAccessFunc(in)
 	l.access.mu.Unlock()
 
 	var order, silent []cluster.NodeID
@@ -218,7 +218,7 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 
 		heard.Report = a.report
 		heard.KeyFiles = a.keyFiles
-		report.Earlier = w.listSightings(n, heard)
+		report.Earlier = w.listReportedAccess(n, heard)
 
 		wasComplete := a.report == nil || !a.report.IsIncomplete()
 		if wasComplete && report.IsIncomplete() {

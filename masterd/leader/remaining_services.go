@@ -24,7 +24,7 @@ func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node
 		Check:  st.GrantsOf(n.UUID).HasCheck(),
 	}
 
-	report, err := l.cfg.Nodes.GrantsSettle(ctx, n.UUID, want)
+	report, err := l.cfg.Nodes.AwaitGrants(ctx, n.UUID, want)
 	switch {
 	case err == nil:
 		l.rotator.NoteServices(n.UUID, &report)

@@ -52,9 +52,9 @@ func (r *restartQueues) findQueue(st *state.State, unit string) *restartQueue {
 	return r.units[unit]
 }
 
-// GiveRestartTurn decides whether node gets a turn, the permission to restart a systemd unit now. A
+// GiveRestartPermit decides whether node gets a turn, the permission to restart a systemd unit now. A
 // granted turn is committed before the reply is sent, so it survives a change of master.
-func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
+func (l *Leader) GiveRestartPermit(ctx context.Context, node cluster.NodeID, req rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 	req.Unit = restarts.QualifyUnit(req.Unit)
 	st := l.cfg.Raft.State()
 	if err := st.CheckRestart(node, req.Unit); err != nil {
@@ -74,9 +74,9 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	}
 
 	s := restarts.Situation{State: l.cfg.Raft.State(), Unit: req.Unit, Seen: q.seen, Now: l.now()}
-	r := q.NoteRequest(s.State.FindRestarts(s.Unit).Turn, node, req.Urgent, s.Now)
+	r := q.NoteRequest(s.State.FindRestarts(s.Unit).Permit, node, req.Urgent, s.Now)
 	reply, err := l.decideRestart(ctx, q, s, r)
-	if _, isTaken := s.CheckTurn(r); reply.Blocked && !isTaken && l.rotator.ClaimLastTurn(node, s.Unit) {
+	if _, isTaken := s.CheckPermit(r); reply.Blocked && !isTaken && l.rotator.ClaimLastPermit(node, s.Unit) {
 		r.Urgent = true
 		reply, err = l.decideRestart(ctx, q, s, r)
 	}
@@ -84,8 +84,8 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 		return reply, err
 	}
 
-	q.NoteTurn(node, l.now())
-	if _, _, err := l.Change(ctx, state.KindRestartTurn, s.PlanTurn(node), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}); err != nil {
+	q.NotePermit(node, l.now())
+	if _, _, err := l.Change(ctx, state.KindRestartPermit, s.PlanPermit(node), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}); err != nil {
 		return rpc.RestartTurnReply{}, err
 	}
 	return reply, nil
@@ -98,7 +98,7 @@ func (l *Leader) decideRestart(ctx context.Context, q *restartQueue, s restarts.
 	if err := l.askUnit(ctx, q, s.Unit, q.selectOutdated(s.ListHolder(), l.now())); err != nil {
 		return rpc.RestartTurnReply{}, err
 	}
-	if refusal, refused := s.CheckTurn(r); refused {
+	if refusal, refused := s.CheckPermit(r); refused {
 		return refusal, nil
 	}
 
@@ -144,7 +144,7 @@ func (l *Leader) askUnit(ctx context.Context, q *restartQueue, unit string, node
 func (l *Leader) fetchUnitStatus(ctx context.Context, node cluster.NodeID, unit string) restarts.Status {
 	ctx, cancel := slack.WithTimeout(ctx, unitTimeout)
 	defer cancel()
-	report, err := l.cfg.Nodes.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Units: unit})
+	report, err := l.cfg.Nodes.AwaitGrants(ctx, node, rpc.GrantsSettleRequest{Units: unit})
 	if err != nil {
 		return restarts.Status{}
 	}

@@ -54,10 +54,10 @@ func (l *Leader) NoteServices(node cluster.NodeID, r *rpc.GrantsReport) {
 	l.rotator.NoteServices(node, r)
 }
 
-// GrantsSettle implements verify.GrantAsker. It also records the node's report, so that the cluster's
+// AwaitGrants implements verify.GrantAsker. It also records the node's report, so that the cluster's
 // status shows the same as verify.
-func (v verifier) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
-	report, err := v.Nodes.GrantsSettle(ctx, node, r)
+func (v verifier) AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+	report, err := v.Nodes.AwaitGrants(ctx, node, r)
 	if err == nil {
 		v.l.NoteServices(node, &report)
 	}

@@ -16,9 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
-// GrantsSettle implements verify.GrantAsker. Nodes have new certificates unless the test says
+// AwaitGrants implements verify.GrantAsker. Nodes have new certificates unless the test says
 // something else.
-func (w twins) GrantsSettle(_ context.Context, node cluster.NodeID, _ rpc.GrantsSettleRequest) (report rpc.GrantsReport, err error) {
+func (w twins) AwaitGrants(_ context.Context, node cluster.NodeID, _ rpc.GrantsSettleRequest) (report rpc.GrantsReport, err error) {
 	defer func() {
 		if w.r.answers.Add(1) == 3 && w.r.meanwhile != nil {
 			w.r.meanwhile()

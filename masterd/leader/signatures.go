@@ -32,7 +32,7 @@ func listVoters(maps ...*candmap.Map) []cluster.NodeID {
 	return ids
 }
 
-func listAuthorities(maps []*candmap.Map) (list []candmap.Authority) {
+func listSigners(maps []*candmap.Map) (list []candmap.Authority) {
 	for _, m := range maps {
 		list = append(list, m.Authority())
 	}

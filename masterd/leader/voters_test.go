@@ -53,9 +53,9 @@ func TestLossWaitsForVoterStep(t *testing.T) {
 		r.lead()
 		id := statetest.ID(3)
 		remove := func(raftVoters int) error {
-			p := r.l.cfg.Raft.State().MakePremise(id)
+			p := r.l.cfg.Raft.State().MakePrecondition(id)
 			p.RaftVoters = members(1, raftVoters)
-			_, _, err := r.l.Change(t.Context(), state.KindNodeRemove, state.NodeRemove{Node: id, Premise: p}, state.Meta{Actor: "root"})
+			_, _, err := r.l.Change(t.Context(), state.KindNodeRemove, state.NodeRemove{Node: id, Precondition: p}, state.Meta{Actor: "root"})
 			return err
 		}
 		if err := remove(2); !errors.Is(err, state.ErrOutdated) {

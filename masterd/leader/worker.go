@@ -42,7 +42,7 @@ func (w worker) Watch() <-chan struct{} { return w.l.cfg.Raft.Watch() }
 func (w worker) Now() time.Time { return w.l.now() }
 
 // Change implements engine.Master.
-func (w worker) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Spread, error) {
+func (w worker) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Propagation, error) {
 	_, o, err := w.l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
 	w.l.wakeReconciler()
 	return w.summarizeOutcome(o), err
@@ -64,19 +64,19 @@ func (w worker) deliverNewest(ctx context.Context, deliver func(delivery) Outcom
 }
 
 // Republish implements engine.Master.
-func (w worker) Republish(ctx context.Context) (engine.Spread, error) {
+func (w worker) Republish(ctx context.Context) (engine.Propagation, error) {
 	o, err := w.deliverNewest(ctx, func(d delivery) Outcome { return w.l.push.deliverToAll(ctx, d, nil) })
 	if err != nil {
-		return engine.Spread{}, err
+		return engine.Propagation{}, err
 	}
 	return w.summarizeOutcome(o), nil
 }
 
 // Confirm implements engine.Master.
-func (w worker) Confirm(ctx context.Context) (engine.Spread, error) {
+func (w worker) Confirm(ctx context.Context) (engine.Propagation, error) {
 	o, err := w.deliverNewest(ctx, func(d delivery) Outcome { return w.l.push.deliverToUnconfirmed(ctx, d) })
 	if err != nil {
-		return engine.Spread{}, err
+		return engine.Propagation{}, err
 	}
 	return w.summarizeOutcome(o), nil
 }
@@ -84,18 +84,18 @@ func (w worker) Confirm(ctx context.Context) (engine.Spread, error) {
 // ConfirmMap delivers the newest map to the nodes that have not confirmed it, and returns those
 // that still have not.
 func (l *Leader) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
-	spread, err := worker{l.cfg.Nodes, l}.Confirm(ctx)
-	return spread.Unreachable, err
+	propagation, err := worker{l.cfg.Nodes, l}.Confirm(ctx)
+	return propagation.Unreachable, err
 }
 
 // Redistribute implements engine.Master.
-func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
+func (w worker) Redistribute(ctx context.Context) (engine.Propagation, error) {
 	o, err := w.deliverNewest(ctx, func(d delivery) Outcome {
 		d.docs = w.State().Roster().DocList()
 		return w.l.push.deliverToAll(ctx, d, nil)
 	})
 	if err != nil {
-		return engine.Spread{}, err
+		return engine.Propagation{}, err
 	}
 
 	s := w.summarizeOutcome(o)

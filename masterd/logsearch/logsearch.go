@@ -49,11 +49,11 @@ type Nodes interface {
 
 // Searcher runs the searches of one masterd.
 type Searcher struct {
-	turn chan struct{} // semaphore held from the start of a search until its answer has been sent
+	searchLock chan struct{} // semaphore held from the start of a search until its answer has been sent
 }
 
 // New returns a Searcher.
-func New() *Searcher { return &Searcher{turn: make(chan struct{}, 1)} }
+func New() *Searcher { return &Searcher{searchLock: make(chan struct{}, 1)} }
 
 // round is one call that is made to many nodes.
 type round struct {
@@ -75,8 +75,8 @@ type round struct {
 // memory until the client has read it.
 func (s *Searcher) askAll(ctx context.Context, r *round, nodes []*state.Node) (finding.List, error) {
 	select {
-	case s.turn <- struct{}{}:
-		release := func() { <-s.turn }
+	case s.searchLock <- struct{}{}:
+		release := func() { <-s.searchLock }
 		defer func() { context.AfterFunc(ctx, release) }()
 	case <-time.After(patience):
 		return nil, errBusy

@@ -9,10 +9,10 @@ import (
 	"rolekey/pki"
 )
 
-// AdmissionCreate is the operation that creates a join token. If a node is being re-added, package
+// JoinTokenCreate is the operation that creates a join token. If a node is being re-added, package
 // state checks that the node's role has already been revoked.
-var AdmissionCreate = declareCall(Call[wire.Admit]{
-	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
+var JoinTokenCreate = declareCall(Call[wire.Admit]{
+	Info: joinTokenRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
 	Validate: func(r wire.Admit) error {
 		if r.TTLSeconds < 0 || r.TTLSeconds > int64(pki.MaxTTL/time.Second) {
 			return RefuseInput("A join token is valid for at most %d days", pki.MaxTTL/(24*time.Hour))
@@ -30,27 +30,27 @@ var AdmissionCreate = declareCall(Call[wire.Admit]{
 		}
 		return nil
 	},
-	CheckRemote: checkRemoteAdmission,
+	CheckRemote: checkRemoteJoinToken,
 })
 
-// AdmissionRevoke is the operation that revokes the join token with the given ID.
-var AdmissionRevoke = declareCall(Call[cluster.UUID]{
-	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
+// JoinTokenRevoke is the operation that revokes the join token with the given ID.
+var JoinTokenRevoke = declareCall(Call[cluster.UUID]{
+	Info: revokedJoinTokenRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
 })
 
-// ReadWishes extracts the options for the new node from a request for a join token.
-func ReadWishes(r wire.Admit) pki.Wishes {
-	w := pki.Wishes{SSHPort: r.SSHPort, MasterCapable: r.MasterCapable, VMCapable: r.VMCapable}
+// ReadNodeOptions extracts the options for the new node from a request for a join token.
+func ReadNodeOptions(r wire.Admit) pki.NodeOptions {
+	w := pki.NodeOptions{SSHPort: r.SSHPort, MasterCapable: r.MasterCapable, VMCapable: r.VMCapable}
 	if r.SecondaryIP != nil {
 		w.Secondary = *r.SecondaryIP
 	}
 	return w
 }
 
-// checkRemoteAdmission refuses a remote request for a join token if it would raise privileges beyond
+// checkRemoteJoinToken refuses a remote request for a join token if it would raise privileges beyond
 // what the cluster's settings allow. A join can do that, because the new node becomes a master
 // candidate if it is master capable and the candidate pool has room.
-func checkRemoteAdmission(s *state.State, body wire.Admit) error {
+func checkRemoteJoinToken(s *state.State, body wire.Admit) error {
 	if s.IsMarked(body.Name) {
 		// The node is marked because a person with access to only some nodes is or was root on it. Such
 		// a node is never admitted as master capable.

@@ -9,10 +9,10 @@ import (
 	"rolekey/pki"
 )
 
-// PlanAdmission returns the specification of the join token for req: which node may join, and with
-// which options. req must have passed the checks of AdmissionCreate.
-func PlanAdmission(s *state.State, req wire.Admit) pki.RecordSpec {
-	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, Wishes: ReadWishes(req)}
+// PlanJoinToken returns the specification of the join token for req: which node may join, and with
+// which options. req must have passed the checks of JoinTokenCreate.
+func PlanJoinToken(s *state.State, req wire.Admit) pki.RecordSpec {
+	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, NodeOptions: ReadNodeOptions(req)}
 	spec.Tags = slices.Compact(slices.Sorted(slices.Values(req.Tags)))
 	if req.Readd {
 		spec.Node = s.NodeByName(req.Name).UUID

@@ -28,26 +28,26 @@ func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, 
 		byNode[o.Node] = append(byNode[o.Node], o)
 	}
 
-	type doubt struct {
+	type uncertainty struct {
 		text      string
 		isChanged bool
 	}
 	nodes := next.SortedNodes()
-	found := task.Map(nodes, MaxAsked, func(n *state.Node) (doubts []doubt) {
+	found := task.Map(nodes, MaxAsked, func(n *state.Node) (uncertainties []uncertainty) {
 		items, changed := c.listItemsWithUnits(s, next, n)
 		report := fetchUnits(ctx, ask, n.UUID, items)
 		for _, i := range items {
 			if text := explainUnconfirmedUnit(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); text != "" {
-				doubts = append(doubts, doubt{text, slices.Contains(changed, i)})
+				uncertainties = append(uncertainties, uncertainty{text, slices.Contains(changed, i)})
 			}
 		}
-		return doubts
+		return uncertainties
 	})
 
 	where := map[string][]string{}
 	isChanged := map[string]bool{}
-	for at, doubts := range found {
-		for _, d := range doubts {
+	for at, uncertainties := range found {
+		for _, d := range uncertainties {
 			where[d.text] = append(where[d.text], string(nodes[at].Name))
 			isChanged[d.text] = isChanged[d.text] || d.isChanged
 		}

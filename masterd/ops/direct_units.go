@@ -27,7 +27,7 @@ type AskUnits func(ctx context.Context, node cluster.NodeID, units string) (rpc.
 // the unit is down or in an unknown state. It also returns the response for the caller. If the response
 // lists no node, there is nothing to commit.
 func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (Command, wire.AllowedRestarts, error) {
-	found, err := surveyUnit(ctx, askUnits, s, restarts.QualifyUnit(unit), now)
+	found, err := fetchUnitStatus(ctx, askUnits, s, restarts.QualifyUnit(unit), now)
 	if err != nil {
 		return Command{}, wire.AllowedRestarts{}, err
 	}
@@ -35,9 +35,9 @@ func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit st
 	return RestartAllow.MakeCommand(change), describeOverride(found, change.Override), nil
 }
 
-// surveyUnit collects the status of unit from the nodes that have it. It returns an error if no grant
+// fetchUnitStatus collects the status of unit from the nodes that have it. It returns an error if no grant
 // restarts the unit.
-func surveyUnit(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (restarts.Situation, error) {
+func fetchUnitStatus(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (restarts.Situation, error) {
 	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: now}
 	if !s.RestartsUnit(unit) {
 		return found, cluster.Errorf(cluster.CodeNotFound, "no grant restarts unit %.80q", unit).

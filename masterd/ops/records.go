@@ -108,19 +108,19 @@ var (
 
 	archiveRecord = record[state.JobArchive]{kind: state.KindJobArchive}
 
-	admissionRecord = record[state.AdmissionCreate]{
-		kind: state.KindAdmissionCreate,
-		act:  audit.AdmissionCreated,
-		describe: func(e *audit.Event, _ Commit, b state.AdmissionCreate) {
+	joinTokenRecord = record[state.JoinTokenCreate]{
+		kind: state.KindJoinTokenCreate,
+		act:  audit.JoinTokenCreated,
+		describe: func(e *audit.Event, _ Commit, b state.JoinTokenCreate) {
 			e.Target = string(b.Record.Name)
 			e.After = audit.Values{"record": b.Record.ID.String()}
 		},
 	}
 
-	revokedAdmissionRecord = record[state.AdmissionRevoke]{
-		kind: state.KindAdmissionRevoke,
-		act:  audit.AdmissionRevoked,
-		describe: func(e *audit.Event, _ Commit, b state.AdmissionRevoke) {
+	revokedJoinTokenRecord = record[state.JoinTokenRevoke]{
+		kind: state.KindJoinTokenRevoke,
+		act:  audit.JoinTokenRevoked,
+		describe: func(e *audit.Event, _ Commit, b state.JoinTokenRevoke) {
 			e.Target = b.ID.String()
 		},
 	}

@@ -34,8 +34,8 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 		state.KindPersonIssue:      {state.PersonIssue{Certificate: person}, "change_committed|person-issue|amy|map[]|map[authority:db grant:g not_after:2030-01-02T00:00:00Z serial:" + person.Serial.String() + "]"},
 		state.KindClusterChange:    {state.ClusterChange{QueueDrained: new(true)}, "change_committed|cluster-change||map[]|map[]"},
 		state.KindJobArchive:       {state.JobArchive{IDs: []int64{1}}, "change_committed|job-archive||map[]|map[]"},
-		state.KindAdmissionCreate:  {state.AdmissionCreate{Record: pki.Record{ID: id, Name: "n2"}}, "admission_created|admission-create|n2|map[]|map[record:" + id.String() + "]"},
-		state.KindAdmissionRevoke:  {state.AdmissionRevoke{ID: id}, "admission_revoked|admission-revoke|" + id.String() + "|map[]|map[]"},
+		state.KindJoinTokenCreate:  {state.JoinTokenCreate{Record: pki.Record{ID: id, Name: "n2"}}, "admission_created|admission-create|n2|map[]|map[record:" + id.String() + "]"},
+		state.KindJoinTokenRevoke:  {state.JoinTokenRevoke{ID: id}, "admission_revoked|admission-revoke|" + id.String() + "|map[]|map[]"},
 	}
 	for kind, c := range cases {
 		commit := Commit{Before: s, After: s, Kind: kind, Body: c.body}

@@ -22,8 +22,8 @@ func IndexRevokedKeys(r *state.Revocations, now time.Time) map[string]wire.Revoc
 			continue
 		}
 		at := k.Time
-		if !k.Ends.IsZero() {
-			at = k.Ends
+		if !k.ScheduledExpiry.IsZero() {
+			at = k.ScheduledExpiry
 		}
 		index[k.Fingerprint] = wire.Revocation{Holder: k.Holder, Time: at}
 	}

@@ -208,13 +208,13 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 
 	leads := seen.Leads == nil || *seen.Leads
 	return consensus.Stance{
-		Term:    seen.Now,
-		Leads:   leads,
-		Led:     leads || seen.Led,
-		Stuck:   seen.Disk != "",
-		Follows: decodeOffice(seen.Follows),
-		Voted:   decodeOffice(seen.Voted),
-		Heir:    decodeOffice(seen.Heir),
+		Term:           seen.Now,
+		Leads:          leads,
+		Led:            leads || seen.Led,
+		Stuck:          seen.Disk != "",
+		Follows:        decodeLeaderTerm(seen.Follows),
+		Voted:          decodeLeaderTerm(seen.Voted),
+		TransferTarget: decodeLeaderTerm(seen.Heir),
 	}, err
 }
 

@@ -99,7 +99,7 @@ func (b *seenBook) keep(m *candmap.Verified) {
 func (p *Peers) Follow(m *candmap.Verified) {
 	p.seen.keep(m)
 	if n := p.raft.Load(); n != nil {
-		n.TookOffice(p.master())
+		n.RecordNewLeader(p.master())
 	}
 }
 
@@ -115,9 +115,9 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
 	reply.DiskFault = n.FindDiskFault()
-	reply.Follows = encodeOffice(stance.Follows)
-	reply.Voted = encodeOffice(stance.Voted)
-	reply.Heir = encodeOffice(stance.Heir)
+	reply.Follows = encodeLeaderTerm(stance.Follows)
+	reply.Voted = encodeLeaderTerm(stance.Voted)
+	reply.Heir = encodeLeaderTerm(stance.TransferTarget)
 	reply.VoteRefusal = string(n.VoteRefusal())
 
 	if c := p.Keeper.View().Map.Candidate(node); c != nil {
@@ -127,22 +127,22 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	return reply, nil
 }
 
-// encodeOffice converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
+// encodeLeaderTerm converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
 // value.
-func encodeOffice(o consensus.Office) *rpc.Office {
-	if o == (consensus.Office{}) {
+func encodeLeaderTerm(o consensus.LeaderTerm) *rpc.Office {
+	if o == (consensus.LeaderTerm{}) {
 		return nil
 	}
 	return &rpc.Office{Term: o.Term, Leader: string(o.Leader)}
 }
 
-// decodeOffice converts a leader and its term from the form used in RPC replies. It returns the zero value for
+// decodeLeaderTerm converts a leader and its term from the form used in RPC replies. It returns the zero value for
 // nil.
-func decodeOffice(o *rpc.Office) consensus.Office {
+func decodeLeaderTerm(o *rpc.Office) consensus.LeaderTerm {
 	if o == nil {
-		return consensus.Office{}
+		return consensus.LeaderTerm{}
 	}
-	return consensus.Office{Term: o.Term, Leader: raft.ServerID(o.Leader)}
+	return consensus.LeaderTerm{Term: o.Term, Leader: raft.ServerID(o.Leader)}
 }
 
 // maxProof is the maximum size of a signed map in a reply of ServeSeen, because callers read

@@ -90,7 +90,7 @@ func (a *api) setAdministrator(r *http.Request) (any, error) {
 		out.Certificate = nil
 	}
 	out.Revoked = a.followRevokedPeople(r, s)
-	out.Ended = a.describeEndedAccess(s)
+	out.Expired = a.describeEndedAccess(s)
 	return out, nil
 }
 

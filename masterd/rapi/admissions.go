@@ -10,20 +10,20 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-func (a *api) listAdmissions(*http.Request) (any, error) {
+func (a *api) listJoinTokens(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
-	list := []wire.Admission{}
-	for _, rec := range s.LiveAdmissions(a.now()) {
-		list = append(list, admissionObject(rec))
+	list := []wire.JoinToken{}
+	for _, rec := range s.LiveJoinTokens(a.now()) {
+		list = append(list, joinTokenObject(rec))
 	}
 	return list, nil
 }
 
-func (a *api) createAdmission(r *http.Request) (any, error) {
-	return decodeCall(a, r, ops.AdmissionCreate, a.commitAdmission)
+func (a *api) createJoinToken(r *http.Request) (any, error) {
+	return decodeCall(a, r, ops.JoinTokenCreate, a.commitJoinToken)
 }
 
 // readdNode queues the job that prepares a node to be added again, by revoking its role.
@@ -32,10 +32,10 @@ func (a *api) readdNode(r *http.Request) (any, error) {
 	return submitNodeJob(a, r, ops.NodeReadd, &req, &req)
 }
 
-func (a *api) revokeAdmission(r *http.Request) (any, error) {
+func (a *api) revokeJoinToken(r *http.Request) (any, error) {
 	id, err := cluster.ParseUUID(mux.Vars(r)["id"])
 	if err != nil {
 		return nil, errNotFound
 	}
-	return runCall(a, r, ops.AdmissionRevoke, id, a.commitAdmissionRevocation)
+	return runCall(a, r, ops.JoinTokenRevoke, id, a.commitJoinTokenRevocation)
 }

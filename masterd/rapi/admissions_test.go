@@ -88,12 +88,12 @@ func TestRetriedAdmissionLeavesOneToken(t *testing.T) {
 	}
 
 	var valid []cluster.UUID
-	for _, rec := range b.state().LiveAdmissions(b.Now()) {
+	for _, rec := range b.state().LiveJoinTokens(b.Now()) {
 		if rec.Name == "node9.lab.test" {
 			valid = append(valid, rec.ID)
 		}
 	}
-	if len(valid) != 1 || valid[0] != retried.Admission.ID {
-		t.Errorf("got the valid tokens %v, want only %v", valid, retried.Admission.ID)
+	if len(valid) != 1 || valid[0] != retried.JoinToken.ID {
+		t.Errorf("got the valid tokens %v, want only %v", valid, retried.JoinToken.ID)
 	}
 }

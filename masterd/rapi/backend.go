@@ -33,8 +33,8 @@ type Backend interface {
 	// the code not_master (its Node field is the master's name), unavailable (an election is in
 	// progress), or no_quorum.
 	Ready() error
-	// CheckOffice is like Ready, but may query other nodes to explain why there is no master.
-	CheckOffice(ctx context.Context) error
+	// CheckIsMaster is like Ready, but may query other nodes to explain why there is no master.
+	CheckIsMaster(ctx context.Context) error
 	// FindStall returns a report if the cluster has stopped committing changes although a majority of
 	// its voters answers, and nil otherwise. It does not contact any node.
 	FindStall() *stall.Report
@@ -60,8 +60,8 @@ type Backend interface {
 	Change(ctx context.Context, kind string, body any, actor, request string) error
 	// Admit creates a join token, with which one machine can join the cluster.
 	Admit(ctx context.Context, spec AdmitSpec) (AdmitResult, error)
-	// RevokeAdmission revokes a join token.
-	RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error
+	// RevokeJoinToken revokes a join token.
+	RevokeJoinToken(ctx context.Context, id cluster.UUID, actor, request string) error
 	// Failover makes the named candidate the master, and returns once it has taken over.
 	Failover(ctx context.Context, to string, by audit.Caller) (rpc.FailoverReply, error)
 
@@ -126,12 +126,12 @@ type AdmitSpec struct {
 	Remote    bool // true if the token was requested over the network
 	Request   string
 	Tags      []string // tags for the node, sorted
-	pki.Wishes
+	pki.NodeOptions
 }
 
 // Record returns the parameters for creating the master's record of the join token.
 func (s AdmitSpec) Record() pki.RecordSpec {
-	return pki.RecordSpec{Name: s.Name, Addresses: s.Addresses, Node: s.Node, TTL: s.TTL, Actor: s.Actor, Tags: s.Tags, Wishes: s.Wishes}
+	return pki.RecordSpec{Name: s.Name, Addresses: s.Addresses, Node: s.Node, TTL: s.TTL, Actor: s.Actor, Tags: s.Tags, NodeOptions: s.NodeOptions}
 }
 
 // AdmitResult is a new join token, together with the master's record of it.

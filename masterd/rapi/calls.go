@@ -48,18 +48,18 @@ func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (
 	return out, a.explainLostLeadership(r, a.b.Archive(r.Context(), out.Archived, nameActor(r), requestID(r)))
 }
 
-func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (any, error) {
-	plan := ops.PlanAdmission(s, req)
+func (a *api) commitJoinToken(r *http.Request, s *state.State, req wire.Admit) (any, error) {
+	plan := ops.PlanJoinToken(s, req)
 	res, err := a.b.Admit(r.Context(), AdmitSpec{
-		Name:      plan.Name,
-		Addresses: plan.Addresses,
-		TTL:       plan.TTL,
-		Node:      plan.Node,
-		Tags:      plan.Tags,
-		Wishes:    plan.Wishes,
-		Actor:     nameActor(r),
-		Request:   requestID(r),
-		Remote:    !getCaller(r).Local,
+		Name:        plan.Name,
+		Addresses:   plan.Addresses,
+		TTL:         plan.TTL,
+		Node:        plan.Node,
+		Tags:        plan.Tags,
+		NodeOptions: plan.NodeOptions,
+		Actor:       nameActor(r),
+		Request:     requestID(r),
+		Remote:      !getCaller(r).Local,
 	})
 	if err != nil {
 		return nil, a.explainLostLeadership(r, err)
@@ -67,14 +67,14 @@ func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (
 
 	return wire.Admitted{
 		Token:     res.Token.Encode(),
-		Admission: admissionObject(res.Record),
+		JoinToken: joinTokenObject(res.Record),
 		Outlook:   predictVoters(s, req),
 		WasScoped: s.IsMarked(req.Name),
 	}, nil
 }
 
-func (a *api) commitAdmissionRevocation(r *http.Request, _ *state.State, id cluster.UUID) (any, error) {
-	return nil, a.explainLostLeadership(r, a.b.RevokeAdmission(r.Context(), id, nameActor(r), requestID(r)))
+func (a *api) commitJoinTokenRevocation(r *http.Request, _ *state.State, id cluster.UUID) (any, error) {
+	return nil, a.explainLostLeadership(r, a.b.RevokeJoinToken(r.Context(), id, nameActor(r), requestID(r)))
 }
 
 func (a *api) handOverMaster(r *http.Request, _ *state.State, req wire.Failover) (any, error) {

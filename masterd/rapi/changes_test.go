@@ -197,20 +197,20 @@ func TestAdmissions(t *testing.T) {
 	if err != nil || token.Fields().Name != "node2.lab.test" {
 		t.Fatalf("token: %v", err)
 	}
-	if got := a.Admission.Expires.Sub(a.Admission.Created); got != 2*time.Minute || a.Admission.Actor != "root (local socket)" && !strings.HasPrefix(a.Admission.Actor, "uid ") {
-		t.Errorf("record: %+v", a.Admission)
+	if got := a.JoinToken.Expires.Sub(a.JoinToken.Created); got != 2*time.Minute || a.JoinToken.Actor != "root (local socket)" && !strings.HasPrefix(a.JoinToken.Actor, "uid ") {
+		t.Errorf("record: %+v", a.JoinToken)
 	}
 	if o := a.Outlook; o.Candidates != 2 || len(o.Voters) != 1 || o.Voters[0] != "node1.lab.test" || !o.Recovery {
 		t.Errorf("outlook: %+v", o)
 	}
-	var list []wire.Admission
-	if b.want("GET", "/2/admissions", "", &list); len(list) != 1 || list[0].ID != a.Admission.ID || list[0].State != "open" {
+	var list []wire.JoinToken
+	if b.want("GET", "/2/admissions", "", &list); len(list) != 1 || list[0].ID != a.JoinToken.ID || list[0].State != "open" {
 		t.Errorf("list: %+v", list)
 	}
 	if strings.Contains(b.ask("GET", "/2/admissions", "").text, a.Token) {
 		t.Error("the list tells the string")
 	}
-	b.want("DELETE", "/2/admissions/"+a.Admission.ID.String(), "", new(any))
+	b.want("DELETE", "/2/admissions/"+a.JoinToken.ID.String(), "", new(any))
 	if b.want("GET", "/2/admissions", "", &list); len(list) != 0 {
 		t.Errorf("after revocation: %+v", list)
 	}
@@ -258,7 +258,7 @@ func TestMapTellsWhatNodesConfirmed(t *testing.T) {
 func TestShortNames(t *testing.T) {
 	b := newBench(t, 2)
 	record := b.Record(5, "node2.other.test")
-	b.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	b.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: record})
 	n := statetest.Node(5)
 	n.Record, n.Name = record.ID, record.Name
 	b.Do(state.KindNodeAdmit, n)

@@ -63,8 +63,8 @@ func describeAuthority(g *state.GrantAuthority) (wire.GrantAuthority, error) {
 
 	var last time.Time
 	for _, r := range g.Roots[1:] {
-		if r.Ends.After(last) {
-			last = r.Ends
+		if r.Expires.After(last) {
+			last = r.Expires
 		}
 	}
 	if !last.IsZero() {

@@ -64,7 +64,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
 	out := wire.NodeGrants{
 		Node:    string(n.Name),
-		Ends:    omitZeroTime(findLastExpiry(n)),
+		Expires: omitZeroTime(findLastExpiry(n)),
 		Held:    !n.HeldGrants.IsZero(),
 		Grants:  []wire.GrantState{},
 		Reloads: []wire.GrantReload{},
@@ -186,5 +186,5 @@ func describeLeftBehind(s *state.State, n *state.Node) (text string) {
 }
 
 func describeGrant(g *rpc.GrantReport, status string) wire.GrantState {
-	return wire.GrantState{Name: g.Name, Status: status, Ends: omitZeroTime(g.Ends), Renews: omitZeroTime(g.Renews), Serial: g.Serial, Problem: g.Problem}
+	return wire.GrantState{Name: g.Name, Status: status, Expires: omitZeroTime(g.Ends), Renews: omitZeroTime(g.Renews), Serial: g.Serial, Problem: g.Problem}
 }

@@ -388,7 +388,7 @@ func TestGrantsStatus(t *testing.T) {
 		}
 	}
 	want := []string{"node1 postgres ok", "node1 token problem", "node2 postgres missing", "node2 token missing", "node3 token outdated", "node3 gone outdated"}
-	if !slices.Equal(lines, want) || !got.Nodes[0].Grants[0].Ends.Equal(end) || len(got.Nodes[2].Reloads) != 1 {
+	if !slices.Equal(lines, want) || !got.Nodes[0].Grants[0].Expires.Equal(end) || len(got.Nodes[2].Reloads) != 1 {
 		t.Errorf("got %q, want %q: %+v", lines, want, got)
 	}
 	half := report(1, rpc.GrantReport{Name: "postgres", Problem: "no group"}, rpc.GrantReport{Name: "token"})
@@ -407,7 +407,7 @@ func TestGrantsStatus(t *testing.T) {
 	}
 	b.Do(state.KindGrantIssue, state.GrantIssue{Node: statetest.ID(2), Number: 1, Until: end, List: s.GrantsOf(statetest.ID(2)).Digest()})
 	delete(b.Services, statetest.ID(2))
-	if b.want("GET", "/2/grants/status?node=node2", "", &got); got.Nodes[0].Error != "it does not answer: connection refused" || got.Nodes[0].Ends == nil || !got.Nodes[0].Ends.Equal(end) {
+	if b.want("GET", "/2/grants/status?node=node2", "", &got); got.Nodes[0].Error != "it does not answer: connection refused" || got.Nodes[0].Expires == nil || !got.Nodes[0].Expires.Equal(end) {
 		t.Errorf("a silent node: %+v", got)
 	}
 	b.refuse("GET", "/2/grants/status?node=nosuch", "", 404)

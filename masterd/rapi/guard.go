@@ -46,7 +46,7 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 // not. For a GET request, which changes nothing, the error omits its usual note on whether the change
 // took effect.
 func (a *api) checkLeadership(r *http.Request) error {
-	err := a.b.CheckOffice(r.Context())
+	err := a.b.CheckIsMaster(r.Context())
 	if r.Method == http.MethodGet {
 		return stall.SetOutcome(err, "")
 	}

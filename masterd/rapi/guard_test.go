@@ -36,7 +36,7 @@ type guardedWrite struct {
 
 func (w *guardedWrite) Ready() error { return w.readyErr }
 
-func (w *guardedWrite) CheckOffice(context.Context) error { return w.readyErr }
+func (w *guardedWrite) CheckIsMaster(context.Context) error { return w.readyErr }
 
 func (w *guardedWrite) FindStall() *stall.Report { return w.stall }
 
@@ -136,13 +136,13 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 	}
 }
 
-// checkedOffice is a backend with CheckOffice, as masterd's is.
+// checkedOffice is a backend with CheckIsMaster, as masterd's is.
 type checkedOffice struct {
 	Backend
 	err error
 }
 
-func (b checkedOffice) CheckOffice(context.Context) error { return b.err }
+func (b checkedOffice) CheckIsMaster(context.Context) error { return b.err }
 
 func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 	refusal := errors.New("refused")

@@ -222,8 +222,8 @@ func omitZeroTime(t time.Time) *time.Time {
 	return &t
 }
 
-func admissionObject(r pki.Record) wire.Admission {
-	return wire.Admission{
+func joinTokenObject(r pki.Record) wire.JoinToken {
+	return wire.JoinToken{
 		ID:            r.ID,
 		Name:          r.Name,
 		Node:          r.Node,

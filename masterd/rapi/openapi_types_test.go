@@ -25,7 +25,7 @@ var bodyTypes = map[string]reflect.Type{
 	"AdministratorAccess":      reflect.TypeFor[wire.AdministratorAccess](),
 	"AdministratorCert":        reflect.TypeFor[wire.AdministratorCert](),
 	"AdministratorSet":         reflect.TypeFor[wire.AdministratorSet](),
-	"Admission":                reflect.TypeFor[wire.Admission](),
+	"Admission":                reflect.TypeFor[wire.JoinToken](),
 	"Admit":                    reflect.TypeFor[wire.Admit](),
 	"Admitted":                 reflect.TypeFor[wire.Admitted](),
 	"AllowRestart":             reflect.TypeFor[wire.AllowRestart](),

@@ -110,9 +110,9 @@ func (a *api) listNodeRoutes() []route {
 		{"GET", node + "/details", a.getNodeDetails, forReaders, anyInput},
 		{"GET", node + "/root-access", a.getRootAccess, forAdmins, anyInput},
 		{"GET", node + "/authorized-keys", a.exportAuthorizedKeys, forAdmins, anyInput},
-		{"GET", "/2/admissions", a.listAdmissions, forAdmins, anyInput},
-		{"POST", "/2/admissions", a.createAdmission, ops.AdmissionCreate.Info, withBody()},
-		{"DELETE", "/2/admissions/{id}", a.revokeAdmission, ops.AdmissionRevoke.Info, withoutBody()},
+		{"GET", "/2/admissions", a.listJoinTokens, forAdmins, anyInput},
+		{"POST", "/2/admissions", a.createJoinToken, ops.JoinTokenCreate.Info, withBody()},
+		{"DELETE", "/2/admissions/{id}", a.revokeJoinToken, ops.JoinTokenRevoke.Info, withoutBody()},
 	}
 }
 

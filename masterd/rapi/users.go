@@ -113,8 +113,8 @@ func (a *api) endHoldings(r *http.Request, ended state.Holdings, s *state.State)
 	}
 
 	for _, t := range ended.Tokens {
-		if s.Admissions[t.ID].State == t.State {
-			_, failed := runCall(a, r, ops.AdmissionRevoke, t.ID, a.commitAdmissionRevocation)
+		if s.JoinTokens[t.ID].State == t.State {
+			_, failed := runCall(a, r, ops.JoinTokenRevoke, t.ID, a.commitJoinTokenRevocation)
 			err = errors.Join(err, failed)
 		}
 		if a.now().Before(t.Expires) {

@@ -75,10 +75,10 @@ func (r *Recovery) writeState(dir string, s *state.State, id raft.ServerID, inde
 
 	snaps, err := consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: inside(dir, r.Paths.SnapshotDir()), Keyring: ring})
 	if err == nil {
-		err = signer.Mark(store, s.Head())
+		err = signer.RecordSigned(store, s.Head())
 	}
 	if err == nil {
-		err = consensus.Found(id, store, snaps, s, index, term)
+		err = consensus.Bootstrap(id, store, snaps, s, index, term)
 	}
 
 	return errors.Join(err, store.Close())

@@ -88,10 +88,10 @@ func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	return &p.delivery
 }
 
-// Settle completes a recovery once noded has the recovered map or a newer one. The parameter held
+// Finish completes a recovery once noded has the recovered map or a newer one. The parameter held
 // is noded's current map. Settle then drops the recovered map from memory and removes the recovery
 // directory.
-func (r *Recovery) Settle(held *candmap.Verified) {
+func (r *Recovery) Finish(held *candmap.Verified) {
 	p := r.pending.Load()
 	if p == nil || held == nil || p.at.Newer(held.At()) {
 		return

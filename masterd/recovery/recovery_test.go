@@ -37,7 +37,7 @@ func newLone(t *testing.T) *lone {
 	l := &lone{at: bootstraptest.Layout(t), key: key, now: time.Now()}
 	r := bootstraptest.Request(t)
 	r.Recovery = candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(pub)}}
-	l.view = *bootstraptest.Found(t, l.at, r)
+	l.view = *bootstraptest.CreateCluster(t, l.at, r)
 	return l
 }
 
@@ -139,11 +139,11 @@ func (l *lone) inForce(t *testing.T, r *Recovery, payload []byte) {
 	if s, _, err := r.StateOnDisk(r.Vault.Keyring()); err != nil || s.Head().Version != next.At() {
 		t.Errorf("the state on disk is not the recovered one: %v", err)
 	}
-	r.Settle(old)
+	r.Finish(old)
 	if _, ok := r.Committed(); !ok {
 		t.Error("the map was forgotten before noded held it")
 	}
-	r.Settle(next)
+	r.Finish(next)
 	if _, ok := r.Committed(); ok || r.Awaits(old) {
 		t.Error("noded holds the map, and this node still waits")
 	}

@@ -189,7 +189,7 @@ func assemble(m *candmap.Verified, docs [][]byte) (*candmap.Roster, error) {
 func (b *basis) checkKeys() error {
 	c := b.newest.ByClient(cluster.DigestOf(b.vault.Certificate().Certificate[0]))
 	if c != nil {
-		b.vault.Settle(c.Signing)
+		b.vault.SelectSigningKey(c.Signing)
 	}
 	if c == nil || c.UUID != b.view.Node || c.Incarnation != b.view.Incarnation || !bytes.Equal(c.Signing, candmap.PublicHalf(b.vault.Signer())) {
 		return cluster.Errorf(cluster.CodeNotInMap, "map %s, the newest that is known, does not name this node with the keys that it holds", b.newest.At()).
@@ -238,8 +238,8 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 			r.Jobs++
 		}
 	}
-	for id, a := range next.Admissions {
-		if own.Admissions[id].State != a.State {
+	for id, a := range next.JoinTokens {
+		if own.JoinTokens[id].State != a.State {
 			r.Strings++
 		}
 	}

@@ -27,9 +27,9 @@ func Signed(store raft.StableStore) (cluster.Version, error) {
 	return last.Version, err
 }
 
-// Mark records in a new store that this voter has signed the map e. It is needed because the first map
+// RecordSigned records in a new store that this voter has signed the map e. It is needed because the first map
 // of a new or recovered cluster is signed without using a Signer.
-func Mark(store raft.StableStore, e state.ChainEntry) error {
+func RecordSigned(store raft.StableStore, e state.ChainEntry) error {
 	return writeLastSigned(store, lastSigned{e.Version, e.Hash})
 }
 

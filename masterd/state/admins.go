@@ -140,7 +140,7 @@ func (c *AdminChange) apply(d *draft) error {
 		d.Lock.renew()
 	}
 
-	if err := d.settleRecipients(&before); err != nil {
+	if err := d.reconcileRecipients(&before); err != nil {
 		return err
 	}
 	return d.linkJob(c.Job)

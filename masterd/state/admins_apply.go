@@ -97,7 +97,7 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 		d.Lock.renew()
 	}
 
-	if err := d.settleRecipients(&before); err != nil {
+	if err := d.reconcileRecipients(&before); err != nil {
 		return err
 	}
 	return d.linkJob(c.Job)

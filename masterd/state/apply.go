@@ -38,7 +38,7 @@ type Result struct {
 // Propose builds a command of the given kind for the state s, including the candidate map that results
 // from it. The error is the *cluster.Error that Apply would return, or ErrOutdated.
 func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
-	if err := FindPremise(body).checkState(s); err != nil {
+	if err := FindPrecondition(body).checkState(s); err != nil {
 		return Command{}, err
 	}
 
@@ -123,7 +123,7 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	copied := *s
 	d := &draft{State: &copied, now: c.Time, actor: c.Actor, requestID: c.RequestID}
 	d.advanceRunningTime(c.Running)
-	d.limitClearances()
+	d.limitCompletions()
 	if err := b.apply(d); err != nil {
 		return nil, asError(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"rolekey/pki"
 )
 
-func (c *AdmissionCreate) apply(d *draft) error {
+func (c *JoinTokenCreate) apply(d *draft) error {
 	r := c.Record
 	if !validTime(r.Created) || !validTime(r.Expires) {
 		return badFormat("admission record: times must be UTC, in whole milliseconds")
@@ -25,7 +25,7 @@ func (c *AdmissionCreate) apply(d *draft) error {
 		return err
 	}
 
-	table := maps.Clone(d.Admissions)
+	table := maps.Clone(d.JoinTokens)
 	superseded, err := table.Add(r, d.now)
 	if cluster.CodeOf(err) == cluster.CodeBusy && dropOldestEnded(table) {
 		superseded, err = table.Add(r, d.now)
@@ -34,7 +34,7 @@ func (c *AdmissionCreate) apply(d *draft) error {
 		return err
 	}
 
-	d.Admissions = table
+	d.JoinTokens = table
 	d.res.Superseded = superseded
 	d.res.Node = r.Node
 	return nil
@@ -93,22 +93,22 @@ func dropOldestEnded(table pki.Table) bool {
 	return false
 }
 
-func (c *AdmissionRevoke) apply(d *draft) error {
-	table := maps.Clone(d.Admissions)
+func (c *JoinTokenRevoke) apply(d *draft) error {
+	table := maps.Clone(d.JoinTokens)
 	if _, err := table.Revoke(c.ID); err != nil {
 		return err
 	}
-	d.Admissions = table
+	d.JoinTokens = table
 	return nil
 }
 
-func (c *AdmissionSpent) apply(d *draft) error {
-	table := maps.Clone(d.Admissions)
+func (c *JoinTokenSpent) apply(d *draft) error {
+	table := maps.Clone(d.JoinTokens)
 	r, err := table.Spend(c.ID, c.Identity)
 	if err != nil {
 		return err
 	}
-	d.Admissions = table
+	d.JoinTokens = table
 	d.res.Node = r.Node
 
 	n := d.Nodes[r.Node]
@@ -124,12 +124,12 @@ func (c *AdmissionSpent) apply(d *draft) error {
 }
 
 func (c *NodeAdmit) apply(d *draft) error {
-	before, err := d.Admissions.Lookup(c.Record)
+	before, err := d.JoinTokens.Lookup(c.Record)
 	if err != nil {
 		return err
 	}
 
-	table := maps.Clone(d.Admissions)
+	table := maps.Clone(d.JoinTokens)
 	r, err := table.Bind(c.Record, d.now, c.Name, c.Remote, c.Identity)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (c *NodeAdmit) apply(d *draft) error {
 		return conflict("admission record %s is for node %s, not for %s", r.ID, r.Node, c.Node)
 	}
 
-	d.Admissions = table
+	d.JoinTokens = table
 	d.res.Node = r.Node
 	d.remote = r.Remote
 
@@ -255,10 +255,10 @@ func (s *State) NextIncarnation(id cluster.NodeID) uint64 {
 	return (&draft{State: s}).nextIncarnation(id)
 }
 
-// LiveAdmissions returns the records of join tokens that can still be used, the
+// LiveJoinTokens returns the records of join tokens that can still be used, the
 // oldest first.
-func (s *State) LiveAdmissions(now time.Time) []pki.Record {
-	return slices.DeleteFunc(s.Admissions.List(), func(r pki.Record) bool {
+func (s *State) LiveJoinTokens(now time.Time) []pki.Record {
+	return slices.DeleteFunc(s.JoinTokens.List(), func(r pki.Record) bool {
 		return (r.State != pki.RecordOpen && r.State != pki.RecordBound) || !now.Before(r.Expires)
 	})
 }

@@ -112,14 +112,14 @@ func (c *FeatureLevel) apply(d *draft) error {
 // existing token may have come from the remote API. If a node joins with a marked token, the
 // administrator must confirm the node's grants.
 func (d *draft) markOpenTokensRemote() {
-	table := maps.Clone(d.Admissions)
+	table := maps.Clone(d.JoinTokens)
 	for id, r := range table {
 		if r.State == pki.RecordOpen {
 			r.Remote = true
 			table[id] = r
 		}
 	}
-	d.Admissions = table
+	d.JoinTokens = table
 }
 
 func (c *ClusterChange) apply(d *draft) error {

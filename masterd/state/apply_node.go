@@ -100,7 +100,7 @@ func (c *NodeAddress) apply(d *draft) error {
 
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {
 		// Revoke the node's join tokens, because joining with one of them would restore the old name.
-		d.revokeAdmissions(n)
+		d.revokeJoinTokens(n)
 	}
 
 	former := n.Name
@@ -237,7 +237,7 @@ func (c *NodeRemove) apply(d *draft) error {
 
 	delete(d.Nodes, n.UUID)
 	d.addTombstone(n)
-	d.revokeAdmissions(n)
+	d.revokeJoinTokens(n)
 
 	if err := d.setVoters(c.Voters); err != nil {
 		return err
@@ -245,10 +245,10 @@ func (c *NodeRemove) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// revokeAdmissions revokes the join tokens for the UUID or name of n, so that a delayed join request
+// revokeJoinTokens revokes the join tokens for the UUID or name of n, so that a delayed join request
 // cannot undo the node's removal or rename.
-func (d *draft) revokeAdmissions(n *Node) {
-	table := maps.Clone(d.Admissions)
+func (d *draft) revokeJoinTokens(n *Node) {
+	table := maps.Clone(d.JoinTokens)
 	for id, r := range table {
 		if r.Node != n.UUID && r.Name != n.Name {
 			continue
@@ -257,5 +257,5 @@ func (d *draft) revokeAdmissions(n *Node) {
 			table[id] = revoked
 		}
 	}
-	d.Admissions = table
+	d.JoinTokens = table
 }

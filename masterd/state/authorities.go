@@ -163,7 +163,7 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 			return nil
 		}
 		end := len(a.Roots) - 1
-		a.Roots[0].Ends = last
+		a.Roots[0].Expires = last
 		a.Roots = append([]GrantRoot{a.Roots[end]}, a.Roots[:end]...)
 		a.Next = false
 	case AuthoritiesRetire:

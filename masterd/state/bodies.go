@@ -26,9 +26,9 @@ const (
 	KindGossipChange       = "gossip-change"
 	KindRecoveryChange     = "recovery-change"
 	KindClusterChange      = "cluster-change"
-	KindAdmissionCreate    = "admission-create"
-	KindAdmissionRevoke    = "admission-revoke"
-	KindAdmissionSpent     = "admission-spent"
+	KindJoinTokenCreate    = "admission-create"
+	KindJoinTokenRevoke    = "admission-revoke"
+	KindJoinTokenSpent     = "admission-spent"
 	KindNodeAdmit          = "node-admit"
 	KindNodeChange         = "node-change"
 	KindNodeAddress        = "node-address"
@@ -56,7 +56,7 @@ const (
 	KindGrantRenewal       = "grant-renewal"
 	KindNarrowedRevoke     = "narrowed-revoke"
 	KindTick               = "tick"
-	KindRestartTurn        = "restart-turn"
+	KindRestartPermit      = "restart-turn"
 	KindRestartOverride    = "restart-override"
 	KindAuthorities        = "grant-authorities"
 	KindRevocationsConfirm = "revocations-confirm"
@@ -81,9 +81,9 @@ var kinds = map[string]func([]byte) (body, error){
 	KindGossipChange:       reader[gossipWire](),
 	KindRecoveryChange:     reader[RecoveryChange](),
 	KindClusterChange:      reader[ClusterChange](),
-	KindAdmissionCreate:    reader[AdmissionCreate](),
-	KindAdmissionRevoke:    reader[AdmissionRevoke](),
-	KindAdmissionSpent:     reader[AdmissionSpent](),
+	KindJoinTokenCreate:    reader[JoinTokenCreate](),
+	KindJoinTokenRevoke:    reader[JoinTokenRevoke](),
+	KindJoinTokenSpent:     reader[JoinTokenSpent](),
 	KindNodeAdmit:          reader[NodeAdmit](),
 	KindNodeChange:         reader[NodeChange](),
 	KindNodeAddress:        reader[NodeAddress](),
@@ -111,7 +111,7 @@ var kinds = map[string]func([]byte) (body, error){
 	KindGrantRenewal:       reader[GrantRenewal](),
 	KindNarrowedRevoke:     reader[NarrowedRevoke](),
 	KindTick:               reader[Tick](),
-	KindRestartTurn:        reader[RestartTurnChange](),
+	KindRestartPermit:      reader[RestartPermitChange](),
 	KindRestartOverride:    reader[RestartOverrideChange](),
 	KindAuthorities:        reader[authoritiesWire](),
 	KindRevocationsConfirm: reader[RevocationsConfirm](),
@@ -203,20 +203,20 @@ type gossipWire struct {
 
 func (g GossipChange) wire() any { return gossipWire{g.Key.Reveal()} }
 
-// AdmissionCreate adds the record of a new join token, and revokes earlier tokens for the same node
+// JoinTokenCreate adds the record of a new join token, and revokes earlier tokens for the same node
 // name.
-type AdmissionCreate struct {
+type JoinTokenCreate struct {
 	Record pki.Record `json:"record"`
 }
 
-// AdmissionRevoke revokes a join token.
-type AdmissionRevoke struct {
+// JoinTokenRevoke revokes a join token.
+type JoinTokenRevoke struct {
 	ID cluster.UUID `json:"id"`
 }
 
-// AdmissionSpent marks a join token as spent when the admitted node first uses its identity
+// JoinTokenSpent marks a join token as spent when the admitted node first uses its identity
 // certificate.
-type AdmissionSpent struct {
+type JoinTokenSpent struct {
 	ID       cluster.UUID   `json:"id"`
 	Identity cluster.Digest `json:"identity"` // pin of the certificate that was used
 }
@@ -270,7 +270,7 @@ type NodeChange struct {
 	// for another reason.
 	Maintenance bool `json:"maintenance,omitempty"`
 
-	Premise *Premise `json:"-"` // precondition of the change; may be nil
+	Precondition *Precondition `json:"-"` // precondition of the change; may be nil
 }
 
 // NodeAddress changes the name, the addresses, the ports or the host keys of a node.
@@ -317,7 +317,7 @@ type NodeRemove struct {
 	Voters *[]cluster.NodeID `json:"voters,omitempty"`
 	Job    *JobUpdate        `json:"job,omitempty"`
 
-	Premise *Premise `json:"-"` // precondition of the removal; may be nil
+	Precondition *Precondition `json:"-"` // precondition of the removal; may be nil
 }
 
 // JobSubmit queues a job. Result.JobID is its number.

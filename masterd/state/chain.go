@@ -14,9 +14,9 @@ type ChainEntry struct {
 	Hash    cluster.Digest  `json:"hash"` // digest of Payload
 	Payload []byte          `json:"payload"`
 
-	// Authority is set if the map begins an epoch or changes the keys that sign maps. Such an entry is
+	// ChangesSigners is set if the map begins an epoch or changes the keys that sign maps. Such an entry is
 	// never dropped from the chain.
-	Authority bool `json:"authority"`
+	ChangesSigners bool `json:"authority"`
 
 	Term uint64 `json:"term"` // raft term of the entry
 
@@ -80,13 +80,13 @@ func extend(chain []ChainEntry, e ChainEntry) []ChainEntry {
 	out := make([]ChainEntry, 0, len(chain)+1)
 	surplus := 1 - ChainRecent // becomes the number of old entries to drop
 	for _, c := range chain {
-		if !c.Authority {
+		if !c.ChangesSigners {
 			surplus++
 		}
 	}
 
 	for _, c := range chain {
-		if c.Authority || surplus <= 0 {
+		if c.ChangesSigners || surplus <= 0 {
 			out = append(out, c)
 			continue
 		}
@@ -98,5 +98,5 @@ func extend(chain []ChainEntry, e ChainEntry) []ChainEntry {
 // newEntry returns the chain entry of a map that follows prev.
 func newEntry(m *candmap.Map, payload []byte, prev *candmap.Map, term uint64) ChainEntry {
 	changes := prev == nil || prev.Epoch != m.Epoch || !prev.Authority().Equal(m.Authority())
-	return ChainEntry{Version: m.At(), Hash: cluster.DigestOf(payload), Payload: payload, Authority: changes, Term: term}
+	return ChainEntry{Version: m.At(), Hash: cluster.DigestOf(payload), Payload: payload, ChangesSigners: changes, Term: term}
 }

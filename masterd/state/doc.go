@@ -28,7 +28,7 @@
 // records each credential that was removed or restricted, with the version of the map that made the
 // change. No command writes such a record itself, so a new kind of command cannot omit one.
 //
-// A record shows that a credential must be refused, not that the nodes do refuse it. A [Clearance]
+// A record shows that a credential must be refused, not that the nodes do refuse it. A [CompletedRevocations]
 // supplies that evidence. It records that a node refuses all keys that were revoked up to some map, and
 // has reported no other authorized_keys line, connection or process of these keys. The master commits
 // clearances, so that its successor can treat old revocations as complete even on a node that is down.
@@ -64,7 +64,7 @@
 // signatures verify; a claim without proof is reported, and suspends nothing. Second, a suspension must
 // not itself cause harm. It leaves at least one person who can log in, and does not touch lock keys,
 // roles, settings, or what the administrator has granted since the recovery. Such access is exempt, and
-// Returned.Spared has the reason. Third, returned access is reported, whether suspended or exempt,
+// Returned.Exemption has the reason. Third, returned access is reported, whether suspended or exempt,
 // until the administrator confirms or removes it. The reports continue after another recovery.
 //
 // # Marks
@@ -85,7 +85,7 @@
 // node keeps the files that it has until the administrator confirms its grants. If the roles come from
 // a Ganeti cluster, a hold (GanetiNode.Held) keeps "rolekey ganeti sync" from promoting the node.
 //
-// A [RestartTurn] is the master's permission for one node to restart a systemd unit.
+// A [RestartPermit] is the master's permission for one node to restart a systemd unit.
 //
 // # An example
 //

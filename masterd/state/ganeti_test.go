@@ -240,7 +240,7 @@ func TestHoldOfMaintenance(t *testing.T) {
 		"readd over RAPI": {func(l *statetest.Lab) {
 			r := l.Record(2)
 			r.Remote = true
-			l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+			l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 			n := statetest.Node(2)
 			n.Record = r.ID
 			n.Incarnation = l.S.NextIncarnation(id)

@@ -87,7 +87,7 @@ type Entitlement struct {
 	PersonGrant
 	Authority *GrantAuthority
 	Login     cluster.Digest // digest of the person's client certificate for the remote API
-	Ends      time.Time      // when the person's access to the remote API expires, in whole seconds
+	Expires   time.Time      // when the person's access to the remote API expires, in whole seconds
 }
 
 // FindEntitlement returns the right of person to obtain certificates under grant. If the person has no
@@ -108,8 +108,8 @@ func (s *State) FindEntitlement(person, grant string, now time.Time) (Entitlemen
 	}
 
 	e := Entitlement{p, s.Grants.Authority(p.Grant.Certificate.Authority), login.Digest, s.findAccessExpiry(login)}
-	if !now.Before(e.Ends) {
-		return Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "the access of %s expired at %s", person, e.Ends.Format(time.RFC3339)).
+	if !now.Before(e.Expires) {
+		return Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "the access of %s expired at %s", person, e.Expires.Format(time.RFC3339)).
 			WithHint("gnt-cluster admin show %s", person)
 	}
 	return e, nil
@@ -141,8 +141,8 @@ func (s *State) findAccessExpiry(login *RAPIAdmin) time.Time {
 func (e *Entitlement) PlanCertificate(now time.Time) PersonCertificate {
 	issued := now.UTC().Truncate(time.Second)
 	until := issued.Add(e.Grant.Certificate.Lifetime())
-	if e.Ends.Before(until) {
-		until = e.Ends
+	if e.Expires.Before(until) {
+		until = e.Expires
 	}
 
 	return PersonCertificate{
@@ -160,7 +160,7 @@ func (e *Entitlement) PlanCertificate(now time.Time) PersonCertificate {
 // allows reports whether the entitlement covers c. It does if c was requested with the person's current
 // client certificate, has the grant's current CA and subject, and does not outlast the person's access.
 func (e *Entitlement) allows(c *PersonCertificate) bool {
-	return c.Login == e.Login && c.Terms == e.DigestTerms() && !c.Until.After(e.Ends)
+	return c.Login == e.Login && c.Terms == e.DigestTerms() && !c.Until.After(e.Expires)
 }
 
 // findPeopleExpiry returns the latest expiry of the certificates issued to people, or zero if there are

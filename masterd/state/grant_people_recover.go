@@ -49,7 +49,7 @@ func (s *State) joinGrantHashes() (hashes []byte) {
 // that a recovery restores.
 func (s *State) listRestoredGrants() (out []Returned) {
 	for _, p := range s.ListPersonGrants() {
-		out = append(out, Returned{Kind: ReturnedPersonGrant, Name: p.Person, Value: p.formatValue(), Marks: p.computeHash()})
+		out = append(out, Returned{Kind: ReturnedPersonGrant, Name: p.Person, Value: p.formatValue(), AccessHashes: p.computeHash()})
 	}
 	return out
 }
@@ -68,7 +68,7 @@ func (s *State) identifyPersonGrant(r *Returned) string {
 func (r *Returned) describePersonGrant() string {
 	status := "it is suspended"
 	if !r.IsSuspended() {
-		status = "it is not suspended, because " + r.Spared
+		status = "it is not suspended, because " + r.Exemption
 	}
 	return fmt.Sprintf("map %s did not give the grant %s, or with another subject or authority; the recovery undid that, and %s", r.Map, r.nameGrant(), status)
 }
@@ -79,7 +79,7 @@ func (r *Returned) describePersonGrant() string {
 func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 	open := indexReturned(d.ListReturned())
 	for _, r := range d.listRestoredGrants() {
-		if _, isOpen := open[r.id()]; isOpen || known.hasAny(r.Marks) {
+		if _, isOpen := open[r.id()]; isOpen || known.hasAny(r.AccessHashes) {
 			continue
 		}
 
@@ -88,7 +88,7 @@ func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 		}
 
 		r.Map = newest.At()
-		r.Marks = nil
+		r.AccessHashes = nil
 		next := d.copyRecovered()
 		next.Returned = append(next.Returned, r)
 	}

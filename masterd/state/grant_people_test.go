@@ -210,7 +210,7 @@ func TestFormerRootCoversPeople(t *testing.T) {
 	c := mustFetch(l, "alice")
 	l.Do(state.KindAuthorities, state.AuthoritiesChange{Step: state.AuthoritiesPrepare, New: newRoots(l, []string{"one"})})
 	l.Do(state.KindAuthorities, state.AuthoritiesChange{Step: state.AuthoritiesSwitch})
-	if ends := l.S.Grants.Authority("one").Roots[1].Ends; ends.Before(c.Until) {
+	if ends := l.S.Grants.Authority("one").Roots[1].Expires; ends.Before(c.Until) {
 		t.Errorf("the former root ends at %s, the certificate at %s", ends, c.Until)
 	}
 	if dropPerson(l, "alice"); !isInCRL(l.S, c) {

@@ -232,7 +232,7 @@ func isRemote(s *state.State, body any) bool {
 	case state.NodeAddress:
 		job = c.Job
 	case state.NodeAdmit:
-		return s.Admissions[c.Record].Remote
+		return s.JoinTokens[c.Record].Remote
 	}
 	return job != nil && bytes.Contains(s.Jobs[job.ID].Ops[0], []byte(`"rapi":true`))
 }

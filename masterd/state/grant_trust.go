@@ -82,7 +82,7 @@ func (g *Grants) endRecoveryMarks() {
 }
 
 // adoptRoots sets a.Roots to the given root certificates. The first of them issues new certificates.
-// For each of the others, GrantRoot.Ends is set to the given time.
+// For each of the others, GrantRoot.Expires is set to the given time.
 //
 // A root certificate that is only prepared to issue next is left out, because it has issued nothing and
 // must be replaced anyway. A root certificate that is unknown to the state is left out too: it is newer
@@ -97,7 +97,7 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 
 		root := GrantRoot{Cert: cert, Key: a.Roots[at].Key}
 		if i > 0 {
-			root.Ends = ends
+			root.Expires = ends
 		}
 		roots = append(roots, root)
 	}

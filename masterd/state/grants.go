@@ -90,9 +90,9 @@ type GrantRoot struct {
 	Cert []byte         `json:"cert"` // DER
 	Key  cluster.Secret `json:"-"`    // PKCS#8, DER
 
-	// Ends is set once this root certificate has stopped issuing. It is the time by which all
+	// Expires is set once this root certificate has stopped issuing. It is the time by which all
 	// certificates that it issued have expired.
-	Ends time.Time `json:"ends,omitzero"`
+	Expires time.Time `json:"ends,omitzero"`
 }
 
 // Revoked is an entry in a revocation list. It is needed until the certificate expires.

@@ -167,7 +167,7 @@ func TestG10OldAdmissionStringGivesNoGrant(t *testing.T) {
 	l := statetest.New(t)
 	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants - 1})
 	r := l.Record(2)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	describe(l, exampleGrants)
 	n := statetest.Node(2)

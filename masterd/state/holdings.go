@@ -45,7 +45,7 @@ func (s *State) FindHoldings(people []string) Holdings {
 		maker, isByUser := s.findUser(r.Actor)
 		return isUnspent(r) && (slices.Contains(people, r.Person) || (isByUser && isOwned(maker)))
 	}
-	return Holdings{People: people, Users: selectRecords(s.RAPI.Users, isOwned), Tokens: selectRecords(s.Admissions.List(), isHeld)}
+	return Holdings{People: people, Users: selectRecords(s.RAPI.Users, isOwned), Tokens: selectRecords(s.JoinTokens.List(), isHeld)}
 }
 
 // FindEndedHoldings returns the holdings in the state before that must end, because people lose their
@@ -53,7 +53,7 @@ func (s *State) FindHoldings(people []string) Holdings {
 // removed, loses the permission to make tokens, or gets a new password in place of an exposed one.
 func FindEndedHoldings(before, after *State) Holdings {
 	h := before.FindHoldings(ListEndedPeople(before, after))
-	h.Tokens = selectRecords(before.Admissions.List(), func(r pki.Record) bool {
+	h.Tokens = selectRecords(before.JoinTokens.List(), func(r pki.Record) bool {
 		maker, isByUser := before.findUser(r.Actor)
 		isLowered := isByUser && maker.Permission == cluster.PermissionAdmin && after.LookUpPermission(r.Actor) != cluster.PermissionAdmin
 		next, _ := after.findUser(r.Actor)
@@ -162,7 +162,7 @@ func indexRenames(before, after *State) map[string]string {
 
 // followHoldings ends the holdings of the people whose access has ended since the state before.
 func (d *draft) followHoldings(before *State) {
-	if d.FeatureLevel < LevelHoldings || len(before.RAPI.Users)+len(before.Admissions) == 0 {
+	if d.FeatureLevel < LevelHoldings || len(before.RAPI.Users)+len(before.JoinTokens) == 0 {
 		return
 	}
 
@@ -188,15 +188,15 @@ func (d *draft) followAuthors(before *State, ended Holdings) {
 		return
 	}
 
-	d.Admissions = maps.Clone(d.Admissions)
-	for id, r := range d.Admissions {
+	d.JoinTokens = maps.Clone(d.JoinTokens)
+	for id, r := range d.JoinTokens {
 		if name, ok := renames[r.Person]; ok {
 			r.Person = name
 		}
 		if ended.HasToken(id) {
 			r.State = pki.RecordRevoked
 		}
-		d.Admissions[id] = r
+		d.JoinTokens[id] = r
 	}
 
 	oldNames := slices.Sorted(maps.Keys(renames))

@@ -34,8 +34,8 @@ func newHoldingLab(t *testing.T, level int) *holdingLab {
 	l.own, l.ofUser = l.Record(2), l.Record(3)
 	l.own.Person = "bob"
 	l.ofUser.Actor = state.FormatUserActor("Bob")
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: l.own})
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: l.ofUser})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: l.own})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: l.ofUser})
 	return l
 }
 
@@ -78,7 +78,7 @@ func (l *holdingLab) judge() string {
 	}
 
 	for _, id := range []cluster.UUID{l.own.ID, l.ofUser.ID} {
-		r := l.S.Admissions[id]
+		r := l.S.JoinTokens[id]
 		note(r.State == pki.RecordRevoked, l.S.CheckTokenAuthor(r, l.Now) != nil)
 	}
 	u := l.S.RAPI.User("Bob")
@@ -190,7 +190,7 @@ func TestClaimedTokenEndsWithItsAuthor(t *testing.T) {
 
 	before := l.S
 	l.removePerson("bob")
-	if _, err := l.Try(state.KindAdmissionSpent, state.AdmissionSpent{ID: l.own.ID, Identity: n.Identity}); err == nil {
+	if _, err := l.Try(state.KindJoinTokenSpent, state.JoinTokenSpent{ID: l.own.ID, Identity: n.Identity}); err == nil {
 		t.Error("the machine has finished joining")
 	}
 	if !state.HasLostAuthor(l.own, before, l.S) || !state.HasLostAuthor(l.ofUser, before, l.S) || state.HasLostAuthor(l.own, before, before) {
@@ -209,7 +209,7 @@ func TestTokensEndWithTheirUser(t *testing.T) {
 			c.Hash = hash
 		}
 		l.Do(state.KindRAPIUser, c)
-		if got := l.S.Admissions[l.ofUser.ID].State; got != want || l.S.Admissions[l.own.ID].State != pki.RecordOpen {
+		if got := l.S.JoinTokens[l.ofUser.ID].State; got != want || l.S.JoinTokens[l.own.ID].State != pki.RecordOpen {
 			t.Errorf("permission %q: the user's token is %s, want %s, and bob's own to stay open", permission, got, want)
 		}
 	}
@@ -226,10 +226,10 @@ func TestHoldingsBelowTheirLevel(t *testing.T) {
 
 	l.removePerson("bob")
 	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelHoldings})
-	if len(l.S.LiveAdmissions(l.Now)) != 2 || len(l.S.RAPI.Users) != 2 {
-		t.Errorf("the state has the tokens %v and the users %v, want two of each", l.S.LiveAdmissions(l.Now), l.S.RAPI.Users)
+	if len(l.S.LiveJoinTokens(l.Now)) != 2 || len(l.S.RAPI.Users) != 2 {
+		t.Errorf("the state has the tokens %v and the users %v, want two of each", l.S.LiveJoinTokens(l.Now), l.S.RAPI.Users)
 	}
-	if l.S.CheckTokenAuthor(l.S.Admissions[l.own.ID], l.Now) == nil {
+	if l.S.CheckTokenAuthor(l.S.JoinTokens[l.own.ID], l.Now) == nil {
 		t.Error("the removed person's token is accepted")
 	}
 }

@@ -69,7 +69,7 @@ func (s *State) CheckTokenAuthor(r pki.Record, now time.Time) error {
 // since. Such a machine has a valid identity certificate, but must get no role and no grant.
 func (s *State) CannotFinishJoining(n *Node) bool {
 	isClaimed := func(r pki.Record) bool { return r.Node == n.UUID && r.State == pki.RecordBound }
-	return !n.Joined && !slices.ContainsFunc(s.Admissions.List(), isClaimed)
+	return !n.Joined && !slices.ContainsFunc(s.JoinTokens.List(), isClaimed)
 }
 
 // wasRemovedSince reports whether the named person is no administrator, and has had a key revoked at or
@@ -115,7 +115,7 @@ func (s *State) FindUnattributed(now time.Time) (h Holdings) {
 		return maker.SetBy != "" && maker.Exposed.IsZero() && r.Created.After(maker.Changed)
 	}
 
-	h.Tokens = dropRecords(s.LiveAdmissions(now), isAttributed)
+	h.Tokens = dropRecords(s.LiveJoinTokens(now), isAttributed)
 	h.Users = selectRecords(s.RAPI.Users, func(u RAPIUser) bool { return u.SetBy == "" && u.Permission.Allows(cluster.PermissionWrite) })
 	return h
 }

@@ -41,7 +41,7 @@ func (l isolationLab) submitRemote() *state.JobUpdate {
 func (l isolationLab) admit(i int, edit func(*pki.Record)) error {
 	r := l.Record(i)
 	edit(&r)
-	if _, err := l.Try(state.KindAdmissionCreate, state.AdmissionCreate{Record: r}); err != nil {
+	if _, err := l.Try(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r}); err != nil {
 		return err
 	}
 	n := statetest.Node(i)

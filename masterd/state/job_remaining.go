@@ -43,7 +43,7 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 	}
 	if level < clocks.Level {
 		for i, e := range list {
-			list[i].Detail, list[i].EndUnknown = e.AppendDoubt(e.Detail), ""
+			list[i].Detail, list[i].EndUnknown = e.AppendUncertainty(e.Detail), ""
 		}
 	}
 
@@ -141,14 +141,14 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 // second entry of each node, and so on.
 func orderRoundRobin(list remaining.List) []int {
 	order := make([]int, len(list))
-	turn := make([]int, len(list))
+	permit := make([]int, len(list))
 	seen := map[string]int{}
 	for i, e := range list {
 		order[i] = i
-		turn[i] = seen[string(e.Node)]
+		permit[i] = seen[string(e.Node)]
 		seen[string(e.Node)]++
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return turn[a] - turn[b] })
+	slices.SortStableFunc(order, func(a, b int) int { return permit[a] - permit[b] })
 	return order
 }
 

@@ -29,7 +29,7 @@ func (d *draft) recordEmptyNodes(next *Recovered) {
 			r := Returned{Kind: ReturnedGrants, Node: n.UUID}
 			r.Value = d.identify(&r)
 			next.Empty[n.UUID] = true
-			next.Carried = append(next.Carried, r)
+			next.Restored = append(next.Restored, r)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func hasMore(list, before *grants.List) bool {
 // hasRestoredGrants reports whether the node id still has exactly the grants that the last recovery
 // restored for it.
 func (s *State) hasRestoredGrants(id cluster.NodeID) bool {
-	return slices.ContainsFunc(s.Recovered.Carried, func(r Returned) bool {
+	return slices.ContainsFunc(s.Recovered.Restored, func(r Returned) bool {
 		return r.Kind == ReturnedGrants && r.Node == id && !r.Regiven && r.Grants == s.digestGrantsAsRecovered(id)
 	})
 }

@@ -120,7 +120,7 @@ func (c *SetMaster) level() int {
 
 func (c *ClusterChange) level() int { return LevelSettings }
 
-func (c *AdmissionCreate) level() int {
+func (c *JoinTokenCreate) level() int {
 	if c.Record.Person != "" {
 		return LevelInventory
 	}

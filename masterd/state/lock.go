@@ -100,7 +100,7 @@ func (c *LockChange) apply(d *draft) error {
 		d.Lock.Exposed = slices.Clone(*c.Exposed)
 	}
 
-	if err := d.settleRecipients(&before); err != nil {
+	if err := d.reconcileRecipients(&before); err != nil {
 		return err
 	}
 	d.mapMayChange = true
@@ -117,9 +117,9 @@ func (d *draft) expose() {
 	}
 }
 
-// settleRecipients completes a change of people or of autolock to the state before. It drops the
+// reconcileRecipients completes a change of people or of autolock to the state before. It drops the
 // recipient keys that are revoked as logins, and checks that somebody can still unlock the candidates.
-func (d *draft) settleRecipients(before *State) error {
+func (d *draft) reconcileRecipients(before *State) error {
 	next := d.DropRevokedRecipients(before, d.now)
 	d.Admins = next.Admins
 	d.Lock = next.Lock

@@ -40,7 +40,7 @@ func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 		if e.Hash == first.Previous {
 			return e, true
 		}
-		if e.Authority && e.Version.Epoch == first.Epoch-1 {
+		if e.ChangesSigners && e.Version.Epoch == first.Epoch-1 {
 			basis = e
 		}
 	}
@@ -82,7 +82,7 @@ func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []
 	return &Overruled{m, roster}, nil
 }
 
-// Values of Returned.Spared. They explain why access is not suspended although a recovery has undone
+// Values of Returned.Exemption. They explain why access is not suspended although a recovery has undone
 // its revocation.
 const (
 	exemptLastKey  = "no other SSH key is certain to work"
@@ -102,15 +102,15 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	restored, exemption := s.listComparable(o)
 	for _, r := range restored {
 		r.OtherSelectors = r.Kind == ReturnedScope && s.hadOtherSelectors(c, r.Name)
-		if !c.findRevoked(&r) || s.isSettled(&r) {
+		if !c.findRevoked(&r) || s.needsNoDecision(&r) {
 			continue
 		}
 
 		r.Map = o.Map.At()
-		r.Marks = nil
+		r.AccessHashes = nil
 		r.Listed = r.Kind.Holder() == HolderPerson && findPerson(o.Map.Map, r.Name) != nil
-		if r.Spared == "" {
-			r.Spared = exemption
+		if r.Exemption == "" {
+			r.Exemption = exemption
 		}
 		found = append(found, r)
 	}
@@ -134,10 +134,10 @@ func (s *State) listComparable(o *Overruled) (restored []Returned, exemption str
 		}
 		return slices.DeleteFunc(s.listRestored(s.indexRecoveredNodes()), isLater), exemptNoRecord
 	case first.Epoch != s.Recovered.Epoch:
-		return slices.Clone(s.Recovered.Carried), exemptEarlier
+		return slices.Clone(s.Recovered.Restored), exemptEarlier
 	}
 
-	restored = slices.Clone(s.Recovered.Carried)
+	restored = slices.Clone(s.Recovered.Restored)
 	for _, r := range s.Recovered.Returned {
 		if r.isLimit() && r.IsSuspended() {
 			// This restriction comes from another map that was unknown at the time of the recovery.
@@ -194,7 +194,7 @@ func (c comparison) findRevoked(r *Returned) bool {
 	case ReturnedRecoveryKey:
 		return identifyRecovery(c.Map.Recovery) != r.Value
 	case ReturnedCandidate:
-		return c.Map.Candidate(r.Node) == nil && !c.hashes.hasAny(r.Marks)
+		return c.Map.Candidate(r.Node) == nil && !c.hashes.hasAny(r.AccessHashes)
 	case ReturnedSetting:
 		g, known := c.settings[r.Name]
 		stricter := known && g.laxity < r.Laxity
@@ -203,7 +203,7 @@ func (c comparison) findRevoked(r *Returned) bool {
 	}
 
 	if c.Roster == nil {
-		r.Spared = exemptNoRoster
+		r.Exemption = exemptNoRoster
 		r.Grants = cluster.Digest{}
 		return r.Kind != ReturnedMember
 	}
@@ -212,7 +212,7 @@ func (c comparison) findRevoked(r *Returned) bool {
 	}
 	// A missing hash shows that the access was revoked. The exception is the old map format that lists
 	// no people, because that format has no hashes at all.
-	return c.Map.People != nil && !c.hashes.hasAny(r.Marks)
+	return c.Map.People != nil && !c.hashes.hasAny(r.AccessHashes)
 }
 
 func findRevokedOfNode(r *Returned, n *candmap.RosterNode) bool {

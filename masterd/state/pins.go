@@ -20,37 +20,37 @@ func (n *Node) Pins(kind string) []cluster.Digest {
 	return nil
 }
 
-// ErrOvertaken is returned if a node's pinned keys have changed since a renewal was computed.
-var ErrOvertaken = cluster.Errorf(cluster.CodeConflict, "another renewal has changed the node's keys in the meantime").
+// ErrSuperseded is returned if a node's pinned keys have changed since a renewal was computed.
+var ErrSuperseded = cluster.Errorf(cluster.CodeConflict, "another renewal has changed the node's keys in the meantime").
 	WithHint("no action is needed: the renewal is repeated automatically")
 
-// overtaken reports whether the node's pinned keys in s differ from c.Was, their value when c was
+// superseded reports whether the node's pinned keys in s differ from c.Was, their value when c was
 // computed.
-func (c *NodeCerts) overtaken(s *State) bool {
+func (c *NodeCerts) superseded(s *State) bool {
 	n := s.Node(c.Node)
 	return c.Was != nil && n != nil && !slices.Equal(c.Was, n.Pins(c.Kind))
 }
 
-// Current returns c. It also returns ErrOvertaken if the node's pinned keys have changed since c was
+// Current returns c. It also returns ErrSuperseded if the node's pinned keys have changed since c was
 // computed.
 //
 // A node's keys are renewed both by the node itself and by jobs of the master. If two renewals ran at
 // the same time, the second could remove the key that the first has put in use, and so lock the node
 // out. The caller must pass the newest state, and must prevent other renewals until c is committed.
 func (c NodeCerts) Current(s *State) (any, error) {
-	if c.overtaken(s) {
-		return c, ErrOvertaken
+	if c.superseded(s) {
+		return c, ErrSuperseded
 	}
 	return c, nil
 }
 
 // Current returns a copy of c without outdated changes. A change is outdated if the node's pinned keys
-// have changed since c was computed. If nothing is left, Current returns ErrOvertaken. The caller must
+// have changed since c was computed. If nothing is left, Current returns ErrSuperseded. The caller must
 // compute the omitted renewals again.
 func (c NodesCerts) Current(s *State) (any, error) {
-	c.Certs = slices.DeleteFunc(slices.Clone(c.Certs), func(one NodeCerts) bool { return one.overtaken(s) })
+	c.Certs = slices.DeleteFunc(slices.Clone(c.Certs), func(one NodeCerts) bool { return one.superseded(s) })
 	if len(c.Certs)+len(c.Stale) == 0 {
-		return c, ErrOvertaken
+		return c, ErrSuperseded
 	}
 	return c, nil
 }

@@ -24,14 +24,14 @@ func TestOvertakenRenewals(t *testing.T) {
 	if _, err := good.Current(s); err != nil {
 		t.Error(err)
 	}
-	if _, err := late.Current(s); !errors.Is(err, state.ErrOvertaken) {
+	if _, err := late.Current(s); !errors.Is(err, state.ErrSuperseded) {
 		t.Errorf("%v", err)
 	}
 	got, err := state.NodesCerts{Certs: []state.NodeCerts{good, late, free}}.Current(s)
 	if many := got.(state.NodesCerts).Certs; err != nil || len(many) != 2 || many[0].Node != n.UUID || many[1].Kind != state.CertSigning {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := (state.NodesCerts{Certs: []state.NodeCerts{late}}).Current(s); !errors.Is(err, state.ErrOvertaken) {
+	if _, err := (state.NodesCerts{Certs: []state.NodeCerts{late}}).Current(s); !errors.Is(err, state.ErrSuperseded) {
 		t.Errorf("%v", err)
 	}
 	if _, err := (state.NodesCerts{Certs: []state.NodeCerts{late}, Stale: []state.StaleNode{{Node: n.UUID}}}).Current(s); err != nil {

@@ -10,10 +10,10 @@ import (
 var ErrOutdated = cluster.Errorf(cluster.CodeConflict, "the node, the voters or the feature level have changed since the change was planned").
 	WithHint("nothing was changed; repeat the command")
 
-// Premise is the precondition for changing a node's role. It holds the facts on which the change was
+// Precondition is the precondition for changing a node's role. It holds the facts on which the change was
 // planned. Other commands may alter these facts while the job runs, and Propose then refuses the role
 // change. The precondition is not written to the raft log.
-type Premise struct {
+type Precondition struct {
 	Node         cluster.NodeID
 	Incarnation  uint64
 	FeatureLevel int
@@ -24,40 +24,40 @@ type Premise struct {
 	MapVoters, RaftVoters []cluster.NodeID
 }
 
-// MakePremise returns the precondition for a role change of node: its current incarnation and the
+// MakePrecondition returns the precondition for a role change of node: its current incarnation and the
 // feature level. It leaves the lists of voters empty.
-func (s *State) MakePremise(node cluster.NodeID) *Premise {
-	p := &Premise{Node: node, FeatureLevel: s.FeatureLevel}
+func (s *State) MakePrecondition(node cluster.NodeID) *Precondition {
+	p := &Precondition{Node: node, FeatureLevel: s.FeatureLevel}
 	if n := s.Node(node); n != nil {
 		p.Incarnation = n.Incarnation
 	}
 	return p
 }
 
-// FindPremise returns the precondition of a command's body, or nil.
-func FindPremise(body any) *Premise {
+// FindPrecondition returns the precondition of a command's body, or nil.
+func FindPrecondition(body any) *Precondition {
 	switch c := body.(type) {
 	case NodeChange:
-		return c.Premise
+		return c.Precondition
 	case NodeRemove:
-		return c.Premise
+		return c.Precondition
 	}
 	return nil
 }
 
 // CheckRaftVoters returns ErrOutdated if p.RaftVoters is set and differs from present, raft's current
 // voters.
-func (p *Premise) CheckRaftVoters(present []cluster.NodeID) error {
+func (p *Precondition) CheckRaftVoters(present []cluster.NodeID) error {
 	return checkSameVoters(p.RaftVoters, present)
 }
 
 // checkState returns ErrOutdated if the node's incarnation, the feature level or the map's voters in s
 // are not what p expects. A nil p always passes.
-func (p *Premise) checkState(s *State) error {
+func (p *Precondition) checkState(s *State) error {
 	if p == nil {
 		return nil
 	}
-	if now := s.MakePremise(p.Node); now.Incarnation != p.Incarnation || now.FeatureLevel != p.FeatureLevel {
+	if now := s.MakePrecondition(p.Node); now.Incarnation != p.Incarnation || now.FeatureLevel != p.FeatureLevel {
 		return ErrOutdated
 	}
 	return checkSameVoters(p.MapVoters, s.Voters())

@@ -25,10 +25,10 @@ func request(t *rapid.T, l *statetest.Lab) (string, any) {
 	case 0, 1:
 		r := l.Record(i)
 		r.Remote = l.S.FeatureLevel >= state.LevelGrants && rapid.Bool().Draw(t, "remote")
-		return state.KindAdmissionCreate, state.AdmissionCreate{Record: r}
+		return state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r}
 	case 2, 3, 4:
 		n := statetest.Node(i)
-		for _, r := range l.S.LiveAdmissions(l.Now) {
+		for _, r := range l.S.LiveJoinTokens(l.Now) {
 			if r.Node == id {
 				n.Record = r.ID
 			}
@@ -36,12 +36,12 @@ func request(t *rapid.T, l *statetest.Lab) (string, any) {
 		n.Incarnation = l.S.NextIncarnation(id)
 		return state.KindNodeAdmit, n
 	case 5:
-		for _, r := range l.S.Admissions.List() {
+		for _, r := range l.S.JoinTokens.List() {
 			if r.Node == id {
-				return state.KindAdmissionSpent, state.AdmissionSpent{ID: r.ID, Identity: statetest.Node(i).Identity}
+				return state.KindJoinTokenSpent, state.JoinTokenSpent{ID: r.ID, Identity: statetest.Node(i).Identity}
 			}
 		}
-		return state.KindAdmissionRevoke, state.AdmissionRevoke{ID: id}
+		return state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: id}
 	case 6, 7, 8:
 		gen := int(l.Index)
 		keys := statetest.Keys(i, gen)

@@ -279,7 +279,7 @@ func (d *draft) adoptSSH(m *candmap.Map, set *cluster.SSHSettings) {
 func (d *draft) removeNode(n *Node) {
 	delete(d.Nodes, n.UUID)
 	d.addTombstone(n)
-	d.revokeAdmissions(n)
+	d.revokeJoinTokens(n)
 }
 
 // adoptNode creates or updates a node during a cluster recovery, using the node's roster entry r and
@@ -332,13 +332,13 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 // been used or revoked after the state was saved. A token that is already bound to a key remains valid
 // for that node only.
 func (d *draft) revokeOpenTokens() {
-	table := maps.Clone(d.Admissions)
+	table := maps.Clone(d.JoinTokens)
 	for id, r := range table {
 		if revoked, err := r.Revoke(); err == nil && r.State == pki.RecordOpen {
 			table[id] = revoked
 		}
 	}
-	d.Admissions = table
+	d.JoinTokens = table
 }
 
 // endJobs marks all unfinished jobs as failed with ErrorInterrupted.

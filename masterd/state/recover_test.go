@@ -56,7 +56,7 @@ func TestRecoverOfOwnState(t *testing.T) {
 	l := three(t)
 	l.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(`{"OP_ID":"X"}`)}, Summary: []string{"X"}})
 	open := l.Record(9)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: open})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: open})
 	s := mustRecover(t, l.S, revival(l, 2))
 	before := l.S.Head()
 	m := s.HeadMap()
@@ -66,7 +66,7 @@ func TestRecoverOfOwnState(t *testing.T) {
 	if len(m.Candidates) != 1 || m.Candidates[0].UUID != statetest.ID(2) || !m.Candidates[0].Voter || m.Master != statetest.ID(2) {
 		t.Errorf("candidates %+v, master %s", m.Candidates, m.Master)
 	}
-	if !s.Head().Authority || s.MasterTerm != 7 {
+	if !s.Head().ChangesSigners || s.MasterTerm != 7 {
 		t.Error("the new epoch is no change of authority, or the term is not noted")
 	}
 	if again := s.Again(); len(again) != 2 || again[0].UUID != statetest.ID(1) || again[1].UUID != statetest.ID(3) {
@@ -75,7 +75,7 @@ func TestRecoverOfOwnState(t *testing.T) {
 	if j := s.Jobs[1]; j.Status != state.JobError || j.Error != state.ErrorInterrupted || j.OpStatus[0] != state.JobError || j.End.IsZero() {
 		t.Errorf("job %+v", j)
 	}
-	if !bytes.Equal(s.Gossip.Reveal(), newGossip) || s.Admissions[open.ID].State != pki.RecordOpen {
+	if !bytes.Equal(s.Gossip.Reveal(), newGossip) || s.JoinTokens[open.ID].State != pki.RecordOpen {
 		t.Error("the gossip key must change, and strings stay good: their map leads here")
 	}
 	if l.S.Jobs[1].Status == state.JobError || l.S.Node(statetest.ID(1)).Keys == nil {
@@ -88,7 +88,7 @@ func TestRecoverOfOwnState(t *testing.T) {
 func TestG3RecoverFollowsTheNewestMap(t *testing.T) {
 	l := three(t)
 	open := l.Record(9)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: open})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: open})
 	own := l.S
 	l.Add(5)
 	l.Do(state.KindNodeChange, state.NodeChange{
@@ -106,7 +106,7 @@ func TestG3RecoverFollowsTheNewestMap(t *testing.T) {
 	if again := s.Again(); len(again) != 1 || again[0].UUID != statetest.ID(2) {
 		t.Errorf("a candidate that the newest map dropped comes back: %v", again)
 	}
-	if s.Params.LeaseSeconds != 33 || s.Admissions[open.ID].State != pki.RecordRevoked {
+	if s.Params.LeaseSeconds != 33 || s.JoinTokens[open.ID].State != pki.RecordRevoked {
 		t.Error("parameters do not follow the map, or a string that may be used up is good")
 	}
 	if got, want := s.Head().Version, l.S.Head().Version; got.Epoch != 2 || got.Version != want.Version+1 {

@@ -25,14 +25,14 @@ type Recovered struct {
 	// becomes empty.
 	Empty map[cluster.NodeID]bool `json:"empty,omitempty"`
 
-	// Carried lists all access, such as keys and passwords, that was in the state when the cluster was
+	// Restored lists all access, such as keys and passwords, that was in the state when the cluster was
 	// recovered. That state may have been outdated, so some of the access may in fact have been
 	// revoked.
 	//
 	// To find out, the master asks each node for its last map from before the recovery. If such a map
 	// shows a revocation, the entry moves to the field Returned. Carried is emptied when no node is
 	// left to ask.
-	Carried []Returned `json:"carried,omitempty"`
+	Restored []Returned `json:"carried,omitempty"`
 
 	// Returned lists revoked access that the recovery has restored. The revocation was in a map that
 	// was newer than the recovered data. An entry stays until the administrator confirms or removes the
@@ -136,16 +136,16 @@ type Returned struct {
 	// Value identifies the credential, for example by its fingerprint. State.identify computes it.
 	Value string `json:"value,omitempty"`
 
-	// Marks holds the concatenated hashes under which a roster may list this access. If a roster
+	// AccessHashes holds the concatenated hashes under which a roster may list this access. If a roster
 	// contains any of them, the access was valid in that roster's map.
-	Marks []byte `json:"marks,omitempty"`
+	AccessHashes []byte `json:"marks,omitempty"`
 
 	// Regiven is set if the administrator has removed or changed this access since the cluster was
 	// recovered. If the same access exists later, it therefore stems from the administrator and not
 	// from the recovery.
 	Regiven bool `json:"regiven,omitempty"`
 
-	// The following fields hold the restrictions on the access. In an entry of Recovered.Carried, they
+	// The following fields hold the restrictions on the access. In an entry of Recovered.Restored, they
 	// are the restrictions that the recovery restored. In an entry of Recovered.Returned, they come
 	// from the newer map that had revoked or restricted the access.
 	From    []netip.Prefix     `json:"from,omitempty"`
@@ -166,9 +166,9 @@ type Returned struct {
 	// is set if the revoking map's roster proves that the recovery has changed these selectors.
 	OtherSelectors bool `json:"other_selectors,omitempty"`
 
-	// Spared is the reason why the access is exempt from suspension. If it is empty, the access is
+	// Exemption is the reason why the access is exempt from suspension. If it is empty, the access is
 	// suspended.
-	Spared string `json:"spared,omitempty"`
+	Exemption string `json:"spared,omitempty"`
 }
 
 // returnedID is a comparable key that identifies the access that a Returned describes.
@@ -182,7 +182,7 @@ func (r *Returned) id() returnedID { return returnedID{r.Kind, r.Name, r.Value, 
 
 // IsSuspended reports whether r, an entry of Recovered.Returned, is suspended rather than exempt from
 // suspension.
-func (r *Returned) IsSuspended() bool { return r.Spared == "" }
+func (r *Returned) IsSuspended() bool { return r.Exemption == "" }
 
 // NameHolder returns the name of whoever has the access.
 func (s *State) NameHolder(r *Returned) string {
@@ -253,7 +253,7 @@ func (s *State) HasRecoveryRecord() bool {
 // and whether the access r is suspended.
 func (s *State) DescribeReturned(r *Returned) string {
 	if r.Kind == ReturnedClaim {
-		return fmt.Sprintf("it claims that it held map %s, which the recovery did not know; nothing is suspended, because %s", r.Map, r.Spared)
+		return fmt.Sprintf("it claims that it held map %s, which the recovery did not know; nothing is suspended, because %s", r.Map, r.Exemption)
 	}
 	if r.Kind == ReturnedPersonGrant {
 		return r.describePersonGrant()
@@ -265,7 +265,7 @@ func (s *State) DescribeReturned(r *Returned) string {
 	status := "this is suspended"
 	switch {
 	case !r.IsSuspended():
-		status = "the recovery undid that, and it is not suspended, because " + r.Spared
+		status = "the recovery undid that, and it is not suspended, because " + r.Exemption
 	case r.Kind == ReturnedGrants:
 		status = "its grants are suspended: it keeps the files that it has, and gets and renews nothing"
 	case r.isLimit():

@@ -47,7 +47,7 @@ func TestRefusals(t *testing.T) {
 		"signing key of none":    {state.KindNodeCerts, state.NodeCerts{Node: three, Kind: state.CertSigning}},
 		"no addresses":           {state.KindNodeAddress, state.NodeAddress{Node: two, Ports: new(cluster.Ports{})}},
 		"unknown node":           {state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(9)}},
-		"unknown admission":      {state.KindAdmissionRevoke, state.AdmissionRevoke{ID: one}},
+		"unknown admission":      {state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: one}},
 		"time of no era":         {state.KindJobUpdate, state.JobUpdate{ID: job, Unreachable: &[]state.Unreachable{{RPCUntil: &long}}}},
 		"step too long":          {state.KindJobUpdate, state.JobUpdate{ID: job, Step: new(strings.Repeat("x", state.MaxStep+1))}},
 		"body of another kind":   {state.KindSetMaster, state.SetVoters{Voters: []cluster.NodeID{one}}},
@@ -147,10 +147,10 @@ func TestManyNodesJoinInADay(t *testing.T) {
 	}
 	var err error
 	for i := 400; err == nil && i < 800; i++ {
-		_, err = l.Try(state.KindAdmissionCreate, state.AdmissionCreate{Record: l.Record(i)})
+		_, err = l.Try(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: l.Record(i)})
 	}
-	live := len(l.S.LiveAdmissions(l.Now))
-	if code(err) != cluster.CodeBusy || live != len(l.S.Admissions) {
-		t.Fatalf("with %d live strings of %d records: %v", live, len(l.S.Admissions), err)
+	live := len(l.S.LiveJoinTokens(l.Now))
+	if code(err) != cluster.CodeBusy || live != len(l.S.JoinTokens) {
+		t.Fatalf("with %d live strings of %d records: %v", live, len(l.S.JoinTokens), err)
 	}
 }

@@ -16,12 +16,12 @@ import (
 // outdated record therefore does no harm, even if it comes from a backup or refers to a removed node.
 type UnitRestarts struct {
 	Unit     string          `json:"unit"`
-	Turn     RestartTurn     `json:"turn,omitzero"` // the most recently granted turn
+	Permit   RestartPermit   `json:"turn,omitzero"` // the most recently granted turn
 	Override RestartOverride `json:"override,omitzero"`
 }
 
-// RestartTurn is the right of one node to restart a unit.
-type RestartTurn struct {
+// RestartPermit is the right of one node to restart a unit.
+type RestartPermit struct {
 	Number uint64         `json:"number"`
 	Node   cluster.NodeID `json:"node"`
 	Since  time.Time      `json:"since"`
@@ -96,25 +96,25 @@ func (d *draft) followOverrides() {
 	}
 }
 
-// RestartTurnChange gives a node the turn to restart a unit.
-type RestartTurnChange struct {
+// RestartPermitChange gives a node the turn to restart a unit.
+type RestartPermitChange struct {
 	Unit  string         `json:"unit"`
 	Node  cluster.NodeID `json:"node"`
 	Due   int64          `json:"due"`
 	After uint64         `json:"after"` // number of the previous turn, which the master has found to be over
 }
 
-func (c *RestartTurnChange) level() int { return LevelServices }
+func (c *RestartPermitChange) level() int { return LevelServices }
 
-func (c *RestartTurnChange) apply(d *draft) error {
+func (c *RestartPermitChange) apply(d *draft) error {
 	if err := d.CheckRestart(c.Node, c.Unit); err != nil {
 		return err
 	}
 	r := d.FindRestarts(c.Unit)
-	if r.Turn.Number != c.After {
+	if r.Permit.Number != c.After {
 		return conflict("another turn to restart %s was given meanwhile", c.Unit)
 	}
-	r.Turn = RestartTurn{Number: c.After + 1, Node: c.Node, Since: d.now, Due: c.Due}
+	r.Permit = RestartPermit{Number: c.After + 1, Node: c.Node, Since: d.now, Due: c.Due}
 	d.putRestarts(r)
 	return nil
 }

@@ -27,25 +27,25 @@ func newRestartLab(t *testing.T) *statetest.Lab {
 	return l
 }
 
-func makeTurn(unit string, node int, after uint64) state.RestartTurnChange {
-	return state.RestartTurnChange{Unit: unit, Node: statetest.ID(node), After: after}
+func makePermit(unit string, node int, after uint64) state.RestartPermitChange {
+	return state.RestartPermitChange{Unit: unit, Node: statetest.ID(node), After: after}
 }
 
 func TestRestartTurns(t *testing.T) {
 	l := newRestartLab(t)
 	version := l.S.Head().Version
-	l.Do(state.KindRestartTurn, makeTurn("redis.service", 3, 0))
-	l.Do(state.KindRestartTurn, makeTurn("etcd.service", 2, 0))
+	l.Do(state.KindRestartPermit, makePermit("redis.service", 3, 0))
+	l.Do(state.KindRestartPermit, makePermit("etcd.service", 2, 0))
 	before := l.S
-	l.Do(state.KindRestartTurn, makeTurn("etcd.service", 1, 1))
-	if got := l.S.FindRestarts("etcd.service").Turn; got != (state.RestartTurn{Number: 2, Node: statetest.ID(1), Since: l.Now}) {
+	l.Do(state.KindRestartPermit, makePermit("etcd.service", 1, 1))
+	if got := l.S.FindRestarts("etcd.service").Permit; got != (state.RestartPermit{Number: 2, Node: statetest.ID(1), Since: l.Now}) {
 		t.Errorf("%+v", got)
 	}
-	if before.FindRestarts("etcd.service").Turn.Node != statetest.ID(2) || l.S.Head().Version != version {
+	if before.FindRestarts("etcd.service").Permit.Node != statetest.ID(2) || l.S.Head().Version != version {
 		t.Error("a turn changed an earlier state, or made a map")
 	}
 	describeRestarts(l, "etcd")
-	l.Do(state.KindRestartTurn, makeTurn("etcd.service", 2, 2))
+	l.Do(state.KindRestartPermit, makePermit("etcd.service", 2, 2))
 	if len(l.S.Restarts) != 1 {
 		t.Errorf("the record of a unit without a grant stays: %+v", l.S.Restarts)
 	}
@@ -53,14 +53,14 @@ func TestRestartTurns(t *testing.T) {
 
 func TestRestartRefusals(t *testing.T) {
 	l := newRestartLab(t)
-	l.Do(state.KindRestartTurn, makeTurn("etcd.service", 1, 0))
+	l.Do(state.KindRestartPermit, makePermit("etcd.service", 1, 0))
 	l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: &state.FlagPatch{Offline: new(true)}})
-	for want, changes := range map[cluster.Code][]state.RestartTurnChange{
-		cluster.CodeConflict:  {makeTurn("etcd.service", 2, 0)},
-		cluster.CodeForbidden: {makeTurn("sshd.service", 2, 0), makeTurn("", 2, 0), makeTurn("etcd.service", 3, 1), makeTurn("etcd.service", 9, 1)},
+	for want, changes := range map[cluster.Code][]state.RestartPermitChange{
+		cluster.CodeConflict:  {makePermit("etcd.service", 2, 0)},
+		cluster.CodeForbidden: {makePermit("sshd.service", 2, 0), makePermit("", 2, 0), makePermit("etcd.service", 3, 1), makePermit("etcd.service", 9, 1)},
 	} {
 		for _, c := range changes {
-			if _, err := l.Try(state.KindRestartTurn, c); cluster.CodeOf(err) != want {
+			if _, err := l.Try(state.KindRestartPermit, c); cluster.CodeOf(err) != want {
 				t.Errorf("%+v: %v, want %s", c, err, want)
 			}
 		}
@@ -72,10 +72,10 @@ func TestRestartRefusals(t *testing.T) {
 
 func TestRestartsNeedTheirLevel(t *testing.T) {
 	l := granting(t)
-	_, turn := l.Try(state.KindRestartTurn, makeTurn("etcd.service", 1, 0))
+	_, permit := l.Try(state.KindRestartPermit, makePermit("etcd.service", 1, 0))
 	_, override := l.Try(state.KindRestartOverride, state.RestartOverrideChange{Unit: "etcd.service"})
-	if cluster.CodeOf(turn) != cluster.CodeConflict || cluster.CodeOf(override) != cluster.CodeConflict {
-		t.Errorf("%v; %v", turn, override)
+	if cluster.CodeOf(permit) != cluster.CodeConflict || cluster.CodeOf(override) != cluster.CodeConflict {
+		t.Errorf("%v; %v", permit, override)
 	}
 	if b, err := state.EncodeSnapshot(l.S); err != nil || bytes.Contains(b, []byte(`"restarts"`)) {
 		t.Errorf("an earlier release cannot read the snapshot: %v", err)
@@ -84,7 +84,7 @@ func TestRestartsNeedTheirLevel(t *testing.T) {
 
 func TestRestartsInSnapshot(t *testing.T) {
 	l := newRestartLab(t)
-	l.Do(state.KindRestartTurn, makeTurn("etcd.service", 2, 0))
+	l.Do(state.KindRestartPermit, makePermit("etcd.service", 2, 0))
 	l.Do(state.KindRestartOverride, state.RestartOverrideChange{Unit: "redis.service", Override: state.RestartOverride{
 		Due: []state.DueRestart{{Node: statetest.ID(1), Since: 7}}, Ignored: []cluster.NodeID{statetest.ID(3)},
 	}})

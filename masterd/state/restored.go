@@ -37,7 +37,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	}
 
 	open := indexReturned(next.Returned)
-	next.Carried = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
+	next.Restored = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
 		_, alreadyReturned := open[c.id()]
 		// If the cluster is restored on a new machine, leave out that machine's entries. Its keys are
 		// new, so no map from before the recovery lists them. Their absence would be mistaken for a
@@ -46,7 +46,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 		return alreadyReturned || onNewMachine
 	})
 
-	d.requireListing(next.Carried, newest)
+	d.requireListing(next.Restored, newest)
 	d.recordEmptyNodes(next)
 	d.Recovered = next
 	d.pruneRecovered()
@@ -54,7 +54,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 
 // requireListing tightens the check of the candidate roles that a cluster recovery restores. Each role
 // is later compared with any newer map that a node presents. Normally the role counts as valid if that
-// map lists the node as a candidate, or if a hash in Returned.Marks shows that the node was waiting to
+// map lists the node as a candidate, or if a hash in Returned.AccessHashes shows that the node was waiting to
 // get that role back.
 //
 // requireListing clears Marks for the nodes that were candidates until this recovery. If a map from
@@ -63,7 +63,7 @@ func (d *draft) requireListing(restored []Returned, newest *candmap.Map) {
 	for i, c := range restored {
 		listed := slices.ContainsFunc(newest.Candidates, func(e candmap.Candidate) bool { return e.UUID == c.Node })
 		if c.Kind == ReturnedCandidate && listed && !d.Nodes[c.Node].Flags.Offline {
-			restored[i].Marks = nil
+			restored[i].AccessHashes = nil
 		}
 	}
 }
@@ -85,10 +85,10 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 	out = append(out, s.listRestoredGrants()...)
 
 	for i, u := range s.RAPI.Users {
-		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, Marks: joinHashes(accessItem{User: &s.RAPI.Users[i]})})
+		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, AccessHashes: joinHashes(accessItem{User: &s.RAPI.Users[i]})})
 	}
 	out = append(out,
-		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), Marks: joinHashes(accessItem{Shared: s.Lock.Shared})},
+		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), AccessHashes: joinHashes(accessItem{Shared: s.Lock.Shared})},
 		Returned{Kind: ReturnedRecoveryKey, Name: string(ReturnedRecoveryKey)})
 
 	settings := s.readSafeguards()
@@ -115,7 +115,7 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 func describeRole(n *Node) Returned {
 	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}
 	if n.WasCandidate {
-		r.Marks = joinHashes(accessItem{Waiting: n.UUID})
+		r.AccessHashes = joinHashes(accessItem{Waiting: n.UUID})
 	}
 	return r
 }
@@ -136,8 +136,8 @@ func (s *State) listRestoredOf(name string, places NodePlaces) (out []Returned) 
 		listed = unlisted
 	}
 	return append(out,
-		Returned{Kind: ReturnedRecipient, Name: name, Marks: joinHashes(listed.whole, listed.recipient, unlisted.recipient)},
-		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinHashes(listed.whole, listed.cert, unlisted.cert)})
+		Returned{Kind: ReturnedRecipient, Name: name, AccessHashes: joinHashes(listed.whole, listed.recipient, unlisted.recipient)},
+		Returned{Kind: ReturnedCertificate, Name: name, AccessHashes: joinHashes(listed.whole, listed.cert, unlisted.cert)})
 }
 
 // identify looks up the current credential that has r's kind and holder. It returns an identifier of

@@ -46,9 +46,9 @@ type Revocations struct {
 	// root account. It is recorded from feature level 10 on.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
 
-	// Sightings holds the revoked access that each current or removed node has reported as still
+	// ReportedAccess holds the revoked access that each current or removed node has reported as still
 	// present. It is recorded from feature level 11 on.
-	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
+	ReportedAccess map[cluster.NodeID][]remaining.ReportedAccess `json:"sightings,omitempty"`
 
 	// Last is the version of the newest map that took any access away; read it with HasRevokedSince. It
 	// is recorded from feature level 14 on.
@@ -71,9 +71,9 @@ type RevokedKey struct {
 	Version     cluster.Version      `json:"version"` // version of the map that revoked the key or set its expiry
 	Time        time.Time            `json:"time"`    // issue time of the map with that Version
 
-	// Ends is the scheduled expiry of a key that the map still lists. The key is treated as revoked
+	// ScheduledExpiry is the scheduled expiry of a key that the map still lists. The key is treated as revoked
 	// from that time on. Ends is zero if the key has been removed from the map.
-	Ends time.Time `json:"ends,omitzero"`
+	ScheduledExpiry time.Time `json:"ends,omitzero"`
 
 	// Expires is when a node that never receives the revoking map stops accepting the key anyway. Zero
 	// means never.
@@ -95,7 +95,9 @@ type RevokedKey struct {
 }
 
 // IsRevoked reports whether the key must be refused at that time.
-func (k *RevokedKey) IsRevoked(now time.Time) bool { return k.Ends.IsZero() || !now.Before(k.Ends) }
+func (k *RevokedKey) IsRevoked(now time.Time) bool {
+	return k.ScheduledExpiry.IsZero() || !now.Before(k.ScheduledExpiry)
+}
 
 // RevokedRecipient records a recipient key that has been removed. The key still decrypts the disks of
 // candidates whose lock keys are older than Generation.
@@ -140,14 +142,14 @@ type RemovedMachine struct {
 	Keys      []string        `json:"keys,omitempty"`   // fingerprints of all SSH keys that the machine may accept
 	Expiry    Expiry          `json:"expiry"`
 
-	// Ends holds, by fingerprint, the expiry of the keys that stop working on the machine before Expiry
+	// Expires holds, by fingerprint, the expiry of the keys that stop working on the machine before Expiry
 	// because their owner's access expires. It is recorded from feature level LevelInventory on.
-	Ends map[string]time.Time `json:"ends,omitempty"`
+	Expires map[string]time.Time `json:"ends,omitempty"`
 }
 
 // FindExpiry returns when the machine stops accepting a key. Zero means never.
 func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
-	return cluster.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
+	return cluster.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Expires[k.Fingerprint])
 }
 
 // Disk tracks a disk that holds the cluster's secrets, in a cluster that uses autolock. Every master
@@ -188,7 +190,7 @@ func (r *Revocations) FindPersonKeys(name string, now time.Time) []RevokedKey {
 func (r *Revocations) FindLastRevocation(name string) (at time.Time, ok bool) {
 	holder := describePerson(name)
 	for _, k := range r.Keys {
-		if k.Holder == holder && k.Ends.IsZero() && k.Time.After(at) {
+		if k.Holder == holder && k.ScheduledExpiry.IsZero() && k.Time.After(at) {
 			at = k.Time
 		}
 	}

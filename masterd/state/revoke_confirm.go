@@ -9,40 +9,40 @@ import (
 	"rolekey/internal/report/remaining"
 )
 
-// MaxExceptions is the largest number of keys in Clearance.Except.
+// MaxExceptions is the largest number of keys in CompletedRevocations.Except.
 const MaxExceptions = 64
 
 // maxEntryID is the maximum length of the ID of an entry in the list of remaining access.
 const maxEntryID = 64
 
-// Clearance records which revocations a node has completed. A revocation is complete if the node
+// CompletedRevocations records which revocations a node has completed. A revocation is complete if the node
 // refuses the key, and has reported no other authorized_keys line, connection or process that belongs
 // to the key.
-type Clearance struct {
+type CompletedRevocations struct {
 	Version cluster.Version `json:"version,omitzero"` // covers the revocations in this map and in earlier ones
 	Time    time.Time       `json:"time,omitzero"`    // covers keys with an expiry date only if they expired by this time
 	Except  []string        `json:"except,omitempty"` // fingerprints of keys whose revocation is not complete
 }
 
 // Covers reports whether c records the revocation of k as complete.
-func (c Clearance) Covers(k *RevokedKey) bool {
-	return !k.Version.Newer(c.Version) && !k.Ends.After(c.Time) && !slices.Contains(c.Except, k.Fingerprint)
+func (c CompletedRevocations) Covers(k *RevokedKey) bool {
+	return !k.Version.Newer(c.Version) && !k.ScheduledExpiry.After(c.Time) && !slices.Contains(c.Except, k.Fingerprint)
 }
 
 // ClearedNodes is a group of nodes that have completed the same revocations.
 type ClearedNodes struct {
-	Clearance
+	CompletedRevocations
 	Nodes []cluster.NodeID `json:"nodes,omitempty"` // empty means all nodes in no other group, including future ones
 }
 
-// FindClearance returns the record of which revocations node is known to have completed.
-func (r *Revocations) FindClearance(node cluster.NodeID) (others Clearance) {
+// FindCompletedRevocations returns the record of which revocations node is known to have completed.
+func (r *Revocations) FindCompletedRevocations(node cluster.NodeID) (others CompletedRevocations) {
 	for _, g := range r.Cleared {
 		if slices.Contains(g.Nodes, node) {
-			return g.Clearance
+			return g.CompletedRevocations
 		}
 		if len(g.Nodes) == 0 {
-			others = g.Clearance
+			others = g.CompletedRevocations
 		}
 	}
 	return others
@@ -52,11 +52,11 @@ func (r *Revocations) isClearedEverywhere(k *RevokedKey) bool {
 	return len(r.Cleared) > 0 && !slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return !g.Covers(k) })
 }
 
-// limitClearances repairs the nodes' confirmations of revocations after a clock has been far ahead. By
+// limitCompletions repairs the nodes' confirmations of revocations after a clock has been far ahead. By
 // such a clock, keys expire too early, and nodes confirm that they refuse these keys. Once the clock is
-// corrected, the nodes accept the keys again. So any Clearance.Time that is far in the future is reset
+// corrected, the nodes accept the keys again. So any CompletedRevocations.Time that is far in the future is reset
 // to the current time, which withdraws these confirmations.
-func (d *draft) limitClearances() {
+func (d *draft) limitCompletions() {
 	r := &d.Revocations
 	for i, g := range r.Cleared {
 		if d.isMisdated(g.Time, d.now) {
@@ -76,9 +76,9 @@ type RevocationsConfirm struct {
 	// RootKeys replaces the recorded SSH keys of the root account for each machine that it contains.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
 
-	// Sightings replaces the recorded reports of remaining access for each machine that it contains. An
+	// ReportedAccess replaces the recorded reports of remaining access for each machine that it contains. An
 	// empty list deletes the machine's record.
-	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
+	ReportedAccess map[cluster.NodeID][]remaining.ReportedAccess `json:"sightings,omitempty"`
 
 	// Secrets lists the nodes on which a systemd unit has stopped using the old value of a secret.
 	Secrets []remaining.SecretUse `json:"secrets,omitempty"`
@@ -94,8 +94,8 @@ func (c *RevocationsConfirm) level() int {
 	if len(c.Secrets) > 0 {
 		return remaining.LevelReplacedSecrets
 	}
-	if len(c.Sightings) > 0 {
-		return remaining.LevelSightings
+	if len(c.ReportedAccess) > 0 {
+		return remaining.LevelReportedAccess
 	}
 	if len(c.RootKeys) > 0 {
 		return remaining.LevelMachines
@@ -122,7 +122,7 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 		}
 	}
 
-	r.replaceSightings(c.Sightings)
+	r.replaceReportedAccess(c.ReportedAccess)
 	d.addUses(c.Uses)
 	d.endSecretUses(c.Secrets)
 	return d.storeRootKeys(c.RootKeys)

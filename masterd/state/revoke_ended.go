@@ -33,7 +33,7 @@ func (r *Revocations) recordEnded(step *mapStep, keys, partial []RevokedKey) {
 	// A record can change only if one of the two maps lists its key.
 	for _, k := range keys {
 		had, has := step.hadIndex[k.Fingerprint], step.hasIndex[k.Fingerprint]
-		isSameExpiry := had != nil && has != nil && had.Ends.Equal(has.Ends) && had.Holder == has.Holder
+		isSameExpiry := had != nil && has != nil && had.ScheduledExpiry.Equal(has.ScheduledExpiry) && had.Holder == has.Holder
 		if (had != nil || has != nil) && !isSameExpiry {
 			add(k, false)
 		}

@@ -93,17 +93,17 @@ func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachi
 // machine's last map. It removes an expired key from m.Keys if the machine has confirmed that the key
 // gives no access any more.
 func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {
-	cleared := r.FindClearance(m.Node)
+	cleared := r.FindCompletedRevocations(m.Node)
 	for i := range r.Keys {
 		k := &r.Keys[i]
 		at, accepts := slices.BinarySearch(m.Keys, k.Fingerprint)
-		if !accepts || k.Ends.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) {
+		if !accepts || k.ScheduledExpiry.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) {
 			// A key in cleared.Except is skipped because another authorized_keys line may accept it
 			// beyond its expiry.
 			continue
 		}
 
-		end := k.Ends
+		end := k.ScheduledExpiry
 		if k.Version.Newer(cleared.Version) {
 			// The machine has not confirmed the map that set this expiry, so it may accept the key for
 			// longer.
@@ -115,10 +115,10 @@ func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {
 			m.Keys = slices.Delete(m.Keys, at, at+1)
 			m.People = dropRecords(m.People, func(name string) bool { return name == k.Holder.Name })
 		case !end.IsZero() && end.Before(m.Expiry.People):
-			if m.Ends == nil {
-				m.Ends = map[string]time.Time{}
+			if m.Expires == nil {
+				m.Expires = map[string]time.Time{}
 			}
-			m.Ends[k.Fingerprint] = end
+			m.Expires[k.Fingerprint] = end
 		}
 	}
 
@@ -140,7 +140,7 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	former := selectRecords(r.Machines, isSame)
 	open := r.listRevokedOn(former)
 	r.inheritPlaces(n.UUID, former)
-	r.inheritSightings(n.UUID, former)
+	r.inheritReportedAccess(n.UUID, former)
 	r.Machines = dropRecords(r.Machines, isSame)
 
 	isNamed := slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return slices.Contains(g.Nodes, n.UUID) })
@@ -148,10 +148,10 @@ func (r *Revocations) takeBackMachine(n *Node) {
 		return
 	}
 
-	c := r.FindClearance(n.UUID)
+	c := r.FindCompletedRevocations(n.UUID)
 	c.Except = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Except, open))))
 	if len(c.Except) > MaxExceptions {
-		c = Clearance{}
+		c = CompletedRevocations{}
 	}
 	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
 }
@@ -206,7 +206,7 @@ func sharesAddress(some, others []netip.Addr) bool {
 //   - revoked keys, unless the machine has confirmed their revocation or they have certainly stopped
 //     working there.
 func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
-	cleared := r.FindClearance(m.Node)
+	cleared := r.FindCompletedRevocations(m.Node)
 	for _, l := range r.Leases {
 		if l.Version.Newer(cleared.Version) {
 			m.Expiry = m.Expiry.extend(l.Expiry)
@@ -255,7 +255,7 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 // A person's open connections outlast the key's expiry. Such connections are assumed only if the state
 // stores at least one confirmation from the nodes. Without this condition, every old key would seem to
 // still work.
-func (r *Revocations) mayStillWork(k *RevokedKey, cleared Clearance, at time.Time) bool {
+func (r *Revocations) mayStillWork(k *RevokedKey, cleared CompletedRevocations, at time.Time) bool {
 	end := r.FindExpiry(k, cleared.Version)
 	mayBeConnected := k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
 	return end.IsZero() || end.After(at) || mayBeConnected || slices.Contains(cleared.Except, k.Fingerprint)
@@ -274,7 +274,7 @@ func (r *Revocations) limitMachines(now time.Time) {
 		mayBeConnected := func(k RevokedKey) bool {
 			return k.Holder.Kind == remaining.Person && k.Time.Before(m.Expiry.People) && slices.Contains(m.Keys, k.Fingerprint)
 		}
-		if now.Before(m.Expiry.People) || len(r.Sightings[m.Node]) > 0 || slices.ContainsFunc(r.Keys, mayBeConnected) {
+		if now.Before(m.Expiry.People) || len(r.ReportedAccess[m.Node]) > 0 || slices.ContainsFunc(r.Keys, mayBeConnected) {
 			r.Forgotten++
 		}
 	}

@@ -31,12 +31,12 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 	for _, p := range m.ListAllPeople() {
 		for _, k := range p.SSH {
 			add(listedKey{
-				Holder:      describePerson(p.Name),
-				Credential:  remaining.SSHKey,
-				Fingerprint: k.Fingerprint(),
-				Ends:        p.Until,
-				Options:     p.Options.Find(k),
-				Reach:       reach[p.Name],
+				Holder:          describePerson(p.Name),
+				Credential:      remaining.SSHKey,
+				Fingerprint:     k.Fingerprint(),
+				ScheduledExpiry: p.Until,
+				Options:         p.Options.Find(k),
+				Reach:           reach[p.Name],
 			})
 		}
 	}
@@ -116,11 +116,11 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 	given := map[string]bool{}
 	for _, k := range step.has {
 		old := step.hadIndex[k.Fingerprint]
-		if old != nil && old.Ends.Equal(k.Ends) && (k.Ends.IsZero() || old.Holder == k.Holder) {
+		if old != nil && old.ScheduledExpiry.Equal(k.ScheduledExpiry) && (k.ScheduledExpiry.IsZero() || old.Holder == k.Holder) {
 			continue
 		}
 		given[k.Fingerprint] = true
-		if !k.Ends.IsZero() {
+		if !k.ScheduledExpiry.IsZero() {
 			changed = append(changed, scheduleExpiry(*k, old, next, expiry))
 		}
 	}
@@ -133,8 +133,8 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
-	k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), k.Ends)
-	k.Ends = time.Time{}
+	k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), k.ScheduledExpiry)
+	k.ScheduledExpiry = time.Time{}
 	k.Renewed = k.Holder == remaining.SharedSSHKey || slices.ContainsFunc(next.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	if k.Credential == remaining.SSHKey && next.SSHReach == cluster.ReachNone {
 		k.Renewed = false
@@ -149,7 +149,7 @@ func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Re
 	k.Time = next.Issued
 	k.Expires = next.Issued
 	if old != nil {
-		k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), old.Ends)
+		k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), old.ScheduledExpiry)
 	}
 	return k
 }

@@ -22,7 +22,7 @@ func (s *State) HasRevokedSince(v cluster.Version) bool {
 // hasRecordSince reports whether r has the record of a revocation by a map after the given version. A
 // scheduled expiry does not count, because a new person may have one from the start.
 func (r *Revocations) hasRecordSince(v cluster.Version) bool {
-	isRevoked := func(k RevokedKey) bool { return k.Version.Newer(v) && k.Ends.IsZero() && !k.Renewed }
+	isRevoked := func(k RevokedKey) bool { return k.Version.Newer(v) && k.ScheduledExpiry.IsZero() && !k.Renewed }
 	return slices.ContainsFunc(r.Keys, isRevoked) ||
 		slices.ContainsFunc(r.Partial, func(k RevokedKey) bool { return k.Version.Newer(v) }) ||
 		slices.ContainsFunc(r.Narrowed, func(p NarrowedPerson) bool { return p.Version.Newer(v) }) ||

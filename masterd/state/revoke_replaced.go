@@ -43,7 +43,7 @@ func (d *draft) recordReplaced(old *Node, before *State) {
 		r.inheritPlaces(id, []RemovedMachine{{Node: old.UUID}})
 	}
 
-	r.Sightings = moveRecord(r.Sightings, old.UUID, id)
+	r.ReportedAccess = moveRecord(r.ReportedAccess, old.UUID, id)
 	r.RootKeys = moveRecord(r.RootKeys, old.UUID, id)
 	if i := slices.IndexFunc(r.Disks, func(k Disk) bool { return k.Node == old.UUID }); i >= 0 {
 		r.Disks = slices.Clone(r.Disks)

@@ -124,7 +124,7 @@ func (r *Revocations) followScopes(step *mapStep) {
 // revocations stay in force on the nodes outside the key's new scope.
 func (r *Revocations) listReadmitted(step *mapStep) []RevokedKey {
 	return selectRecords(r.Keys, func(k RevokedKey) bool {
-		return k.Holder.Kind == remaining.Person && k.Ends.IsZero() && step.hasIndex[k.Fingerprint] != nil
+		return k.Holder.Kind == remaining.Person && k.ScheduledExpiry.IsZero() && step.hasIndex[k.Fingerprint] != nil
 	})
 }
 
@@ -163,7 +163,7 @@ func (r *Revocations) followSchedules(step *mapStep) {
 // shared.
 func (r *Revocations) limitPartial() {
 	byKey := map[string][]*RevokedKey{}
-	waiting := r.indexClearances()
+	waiting := r.indexCompletions()
 	for i := range r.Partial {
 		k := &r.Partial[i]
 		byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k)
@@ -187,7 +187,7 @@ func (r *Revocations) limitPartial() {
 // Merging must never make an incomplete revocation seem complete. So nodes move to a record with an
 // earlier version only if they have all completed their revocation. Otherwise nodes move to a record
 // with a later version, and must then confirm that version.
-func mergeTwoRecords(records []*RevokedKey, waiting clearanceGroups) []*RevokedKey {
+func mergeTwoRecords(records []*RevokedKey, waiting completionGroups) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1
 	if i := slices.IndexFunc(records[1:], waiting.isCleared); i >= 0 {
@@ -200,34 +200,34 @@ func mergeTwoRecords(records []*RevokedKey, waiting clearanceGroups) []*RevokedK
 	return slices.Delete(records, from, from+1)
 }
 
-// clearanceGroups holds the groups of Revocations.Cleared, with the nodes of each group converted to a
+// completionGroups holds the groups of Revocations.Cleared, with the nodes of each group converted to a
 // bitmap.
-type clearanceGroups []clearedReach
+type completionGroups []clearedReach
 
 type clearedReach struct {
-	Clearance
+	CompletedRevocations
 	nodes Reach
 }
 
-func (r *Revocations) indexClearances() clearanceGroups {
+func (r *Revocations) indexCompletions() completionGroups {
 	places := r.Nodes.IndexPlaces()
-	list := clearanceGroups{}
+	list := completionGroups{}
 	others := clearedReach{nodes: places.makeReach(r.Nodes)}
 	for _, g := range r.Cleared {
 		if len(g.Nodes) == 0 {
-			others.Clearance = g.Clearance
+			others.CompletedRevocations = g.CompletedRevocations
 			continue
 		}
 
 		named := places.makeReach(g.Nodes)
-		list = append(list, clearedReach{g.Clearance, named})
+		list = append(list, clearedReach{g.CompletedRevocations, named})
 		others.nodes = others.nodes.subtract(named)
 	}
 	return append(list, others)
 }
 
 // isCleared reports whether all nodes of a record have completed the revocation.
-func (u clearanceGroups) isCleared(k *RevokedKey) bool {
+func (u completionGroups) isCleared(k *RevokedKey) bool {
 	return !slices.ContainsFunc(u, func(g clearedReach) bool { return !g.Covers(k) && !g.nodes.intersect(k.Reach).isEmpty() })
 }
 

@@ -139,9 +139,9 @@ func TestJumpAheadKeepsCertificatesOfPeople(t *testing.T) {
 func TestFutureClearanceIsWithdrawn(t *testing.T) {
 	l := startRunning(granting(t))
 	advanceClocks(l, farAhead, time.Second)
-	l.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{Cleared: []state.ClearedNodes{{Clearance: state.Clearance{Time: l.Now}}}})
+	l.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{Cleared: []state.ClearedNodes{{CompletedRevocations: state.CompletedRevocations{Time: l.Now}}}})
 	advanceClocks(l, -farAhead, time.Second)
-	if c := l.S.Revocations.FindClearance(statetest.ID(2)); c.Time.After(l.Now) {
+	if c := l.S.Revocations.FindCompletedRevocations(statetest.ID(2)); c.Time.After(l.Now) {
 		t.Errorf("ends until %s count as confirmed", c.Time)
 	}
 }

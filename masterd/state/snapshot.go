@@ -170,7 +170,7 @@ func DecodeSnapshot(b []byte) (*State, error) {
 
 // restore checks a decoded state and computes the derived fields.
 func (s *State) restore() error {
-	if !s.Founded() || s.Nodes == nil || s.Jobs == nil || s.Admissions == nil {
+	if !s.Founded() || s.Nodes == nil || s.Jobs == nil || s.JoinTokens == nil {
 		return errors.New("the cluster or a table is missing")
 	}
 	if err := errors.Join(s.checkTables(), s.checkGrants(), s.checkRestarts()); err != nil {
@@ -244,5 +244,5 @@ func (s *State) checkTables() error {
 	if v := s.LastVerify; v != nil && (s.FeatureLevel < LevelLastVerify || v.Job < 1 || v.Job >= s.NextJob) {
 		return errors.New("the last verify is not well formed")
 	}
-	return s.Admissions.Validate()
+	return s.JoinTokens.Validate()
 }

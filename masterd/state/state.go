@@ -32,7 +32,7 @@ type State struct {
 	Chain        []ChainEntry             `json:"chain"`   // committed candidate maps, oldest first
 	Jobs         map[int64]*Job           `json:"jobs"`
 	NextJob      int64                    `json:"next_job"`
-	Admissions   pki.Table                `json:"admissions"`
+	JoinTokens   pki.Table                `json:"admissions"`
 	QueueDrained bool                     `json:"queue_drained,omitempty"` // if true, new jobs are refused
 
 	// DrainedByRoot is set if root on the master has drained the job queue. The queue then refuses even
@@ -125,7 +125,7 @@ func New() *State {
 		Nodes:      map[cluster.NodeID]*Node{},
 		Jobs:       map[int64]*Job{},
 		NextJob:    1,
-		Admissions: pki.Table{},
+		JoinTokens: pki.Table{},
 		Removed:    []Tombstone{},
 		Chain:      []ChainEntry{},
 	}

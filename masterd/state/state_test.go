@@ -37,7 +37,7 @@ func TestGenesisYieldsVersionOne(t *testing.T) {
 	if len(m.Candidates) != 1 || !m.Candidates[0].Voter || m.Master != statetest.ID(1) {
 		t.Fatalf("candidates %+v, master %s: want node 1 alone as master and voter", m.Candidates, m.Master)
 	}
-	if e := l.S.Head(); !e.Authority || e.Hash != cluster.DigestOf(e.Payload) || m.Roster != l.S.Roster().Hash() {
+	if e := l.S.Head(); !e.ChangesSigners || e.Hash != cluster.DigestOf(e.Payload) || m.Roster != l.S.Roster().Hash() {
 		t.Fatalf("head entry %+v does not fit the map", e.Version)
 	}
 	if _, err := l.Try(state.KindGenesis, statetest.Genesis()); code(err) != cluster.CodeConflict {
@@ -48,7 +48,7 @@ func TestGenesisYieldsVersionOne(t *testing.T) {
 func TestAdmissionBindsOnce(t *testing.T) {
 	l := statetest.New(t)
 	r := l.Record(2)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 	admit := statetest.Node(2)
 	admit.Record = r.ID
 	first := l.Do(state.KindNodeAdmit, admit)
@@ -66,7 +66,7 @@ func TestAdmissionBindsOnce(t *testing.T) {
 	if _, err := l.Try(state.KindNodeAdmit, thief); code(err) != cluster.CodeTokenUsed {
 		t.Fatalf("another key on the bound record: %v", err)
 	}
-	l.Do(state.KindAdmissionSpent, state.AdmissionSpent{ID: r.ID, Identity: admit.Identity})
+	l.Do(state.KindJoinTokenSpent, state.JoinTokenSpent{ID: r.ID, Identity: admit.Identity})
 	if _, err := l.Try(state.KindNodeAdmit, admit); code(err) != cluster.CodeTokenUsed {
 		t.Fatalf("a spent record: %v", err)
 	}
@@ -80,11 +80,11 @@ func TestAdmissionRefusals(t *testing.T) {
 	l.Add(2)
 	r := l.Record(2)
 	r.Node = statetest.ID(77)
-	if _, err := l.Try(state.KindAdmissionCreate, state.AdmissionCreate{Record: r}); code(err) != cluster.CodeAlreadyExists {
+	if _, err := l.Try(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r}); code(err) != cluster.CodeAlreadyExists {
 		t.Fatalf("a string for a name that exists: %v", err)
 	}
 	r3 := l.Record(3)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r3})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r3})
 	admit := statetest.Node(3)
 	admit.Record, admit.Addresses = r3.ID, statetest.Node(2).Addresses
 	if _, err := l.Try(state.KindNodeAdmit, admit); code(err) != cluster.CodeConflict {
@@ -95,13 +95,13 @@ func TestAdmissionRefusals(t *testing.T) {
 	if _, err := l.Try(state.KindNodeAdmit, admit); code(err) != cluster.CodeConflict {
 		t.Fatalf("a wrong incarnation: %v", err)
 	}
-	l.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: r3.ID})
+	l.Do(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: r3.ID})
 	admit = statetest.Node(3)
 	admit.Record = r3.ID
 	if _, err := l.Try(state.KindNodeAdmit, admit); code(err) != cluster.CodeTokenUnknown {
 		t.Fatalf("a revoked string: %v", err)
 	}
-	if len(l.S.LiveAdmissions(l.Now)) != 0 {
+	if len(l.S.LiveJoinTokens(l.Now)) != 0 {
 		t.Fatal("a revoked or spent string counts as live")
 	}
 }
@@ -109,7 +109,7 @@ func TestAdmissionRefusals(t *testing.T) {
 func TestRemovedNodeLeavesTombstoneAndNoWayBack(t *testing.T) {
 	l := statetest.New(t)
 	r := l.Record(2)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 	admit := statetest.Node(2)
 	admit.Record = r.ID
 	l.Do(state.KindNodeAdmit, admit)
@@ -152,7 +152,7 @@ func TestDemotionDropsKeysAndVote(t *testing.T) {
 	}
 	all := []cluster.NodeID{statetest.ID(1), statetest.ID(2), statetest.ID(3)}
 	l.Do(state.KindSetVoters, state.SetVoters{Voters: all})
-	if !l.S.Head().Authority {
+	if !l.S.Head().ChangesSigners {
 		t.Fatal("a change of voters is not marked as a change of authority")
 	}
 	demote := state.NodeChange{Node: all[2], Flags: &state.FlagPatch{MasterCandidate: new(false)}}
@@ -291,7 +291,7 @@ func TestChainKeepsAuthorityChangesAndRecentMaps(t *testing.T) {
 	}
 	plain := 0
 	for _, e := range l.S.Chain {
-		if !e.Authority {
+		if !e.ChangesSigners {
 			plain++
 		}
 	}
@@ -349,7 +349,7 @@ func TestCertificateRenewalOverlaps(t *testing.T) {
 	ssh := []cluster.SSHKey{old.Keys.SSH[0], statetest.SSHKey(1, "new")}
 	l.Do(state.KindNodeCerts, state.NodeCerts{Node: old.UUID, Kind: state.CertSSH, SSH: ssh})
 	l.Do(state.KindNodeCerts, state.NodeCerts{Node: old.UUID, Kind: state.CertSigning, Signing: statetest.Keys(1, 9).Signing})
-	if !l.S.Head().Authority {
+	if !l.S.Head().ChangesSigners {
 		t.Fatal("a voter's new signing key is not marked as a change of authority")
 	}
 }

@@ -58,7 +58,7 @@ func (c *OverruledReport) apply(d *draft) error {
 // copyRecovered replaces d.Recovered with a copy that may be modified, and returns the copy.
 func (d *draft) copyRecovered() *Recovered {
 	r := *d.Recovered
-	r.Carried = slices.Clone(r.Carried)
+	r.Restored = slices.Clone(r.Restored)
 	r.Returned = slices.Clone(r.Returned)
 	r.Unheard = maps.Clone(r.Unheard)
 	d.Recovered = &r
@@ -71,17 +71,17 @@ func (d *draft) copyRecovered() *Recovered {
 // them.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
-	restored := indexReturned(rec.Carried)
+	restored := indexReturned(rec.Restored)
 	open := indexReturned(rec.Returned)
 	taken := map[returnedID]bool{}
 	for _, r := range found {
 		at, isRestored := restored[r.id()]
 		_, isOpen := open[r.id()]
 		switch {
-		case taken[r.id()] || d.isSettled(&r):
+		case taken[r.id()] || d.needsNoDecision(&r):
 			continue
 		case isRestored:
-			r.Spared = cmp.Or(r.Spared, d.findExemption(&rec.Carried[at]))
+			r.Exemption = cmp.Or(r.Exemption, d.findExemption(&rec.Restored[at]))
 		case (r.Kind == ReturnedClaim || r.Kind == ReturnedMark) && !isOpen, r.isLimit() && isOpen:
 		default:
 			continue // already recorded, or the administrator has decided on it
@@ -99,7 +99,7 @@ func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 		rec.Returned = append(rec.Returned, r)
 	}
 
-	rec.Carried = slices.DeleteFunc(rec.Carried, func(r Returned) bool { return taken[r.id()] })
+	rec.Restored = slices.DeleteFunc(rec.Restored, func(r Returned) bool { return taken[r.id()] })
 	return logins
 }
 
@@ -139,7 +139,7 @@ func (d *draft) isChangedByRoot(r *Returned) bool {
 func (d *draft) isRestoredKey(name string, k cluster.SSHKey) bool {
 	id := returnedID{kind: ReturnedSSHKey, name: name, value: sshkeys.Fingerprint(k)}
 	isKey := func(r Returned) bool { return r.id() == id && !r.Regiven }
-	return slices.ContainsFunc(d.Recovered.Carried, isKey) || slices.ContainsFunc(d.Recovered.Returned, isKey)
+	return slices.ContainsFunc(d.Recovered.Restored, isKey) || slices.ContainsFunc(d.Recovered.Returned, isKey)
 }
 
 // holdGrants suspends the grants of the node r.Node after a cluster recovery. It sets HeldGrants, so
@@ -195,7 +195,7 @@ func (d *draft) suspendLogins(found []Returned) {
 			if isExempt(&r) && d.Admin(r.Name).Scope == nil {
 				// Only people without a scope are exempted, because a person with a scope cannot be the
 				// last one with access to all nodes.
-				r.Spared = exemptLastKey
+				r.Exemption = exemptLastKey
 			}
 			d.Recovered.Returned = append(d.Recovered.Returned, r)
 		}

@@ -50,8 +50,8 @@ func (d *draft) confirmGrants(nodes []cluster.NodeID) {
 
 	next := d.copyRecovered()
 	next.Returned = slices.DeleteFunc(next.Returned, covers)
-	for i, r := range next.Carried {
-		next.Carried[i].Regiven = r.Regiven || covers(r)
+	for i, r := range next.Restored {
+		next.Restored[i].Regiven = r.Regiven || covers(r)
 	}
 }
 
@@ -79,9 +79,9 @@ func (d *draft) releaseGrants(before *State) {
 	}
 }
 
-// isSettled reports whether r, revoked access that a recovery restored, needs no decision any more
+// needsNoDecision reports whether r, revoked access that a recovery restored, needs no decision any more
 // because it has since been removed or changed.
-func (s *State) isSettled(r *Returned) bool {
+func (s *State) needsNoDecision(r *Returned) bool {
 	switch {
 	case s.identify(r) != r.Value:
 		return true
@@ -103,16 +103,16 @@ func (s *State) isSettled(r *Returned) bool {
 }
 
 // pruneRecovered cleans up d.Recovered. Access that the administrator has removed or changed is dropped
-// from Recovered.Returned, and is marked as Regiven in Recovered.Carried. Nodes that have been removed
+// from Recovered.Returned, and is marked as Regiven in Recovered.Restored. Nodes that have been removed
 // or added again are dropped from Recovered.Unheard, because they cannot report their old map any more.
 func (d *draft) pruneRecovered() {
-	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Carried)+len(r.Returned) == 0 {
+	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Restored)+len(r.Returned) == 0 {
 		return
 	}
 
 	next := d.copyRecovered()
 	next.Returned = notEmpty(slices.DeleteFunc(next.Returned, func(r Returned) bool {
-		return d.isSettled(&r) || (r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero())
+		return d.needsNoDecision(&r) || (r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero())
 	}))
 
 	maps.DeleteFunc(next.Unheard, func(id cluster.NodeID, incarnation uint64) bool {
@@ -121,11 +121,11 @@ func (d *draft) pruneRecovered() {
 	if len(next.Unheard) == 0 {
 		next.Unheard = nil
 		next.Empty = nil
-		next.Carried = nil
+		next.Restored = nil
 	}
 
-	for i := range next.Carried {
-		r := &next.Carried[i]
+	for i := range next.Restored {
+		r := &next.Restored[i]
 		r.Regiven = r.Regiven || d.identify(r) != r.Value
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 )
 
-// exemptCandidate is a value of Returned.Spared. It is used if a cluster recovery has lost a node's
+// exemptCandidate is a value of Returned.Exemption. It is used if a cluster recovery has lost a node's
 // WasScoped flag and the node is a master candidate. The flag cannot be restored while the node has
 // that role.
 const exemptCandidate = "the node is a master candidate"
@@ -193,7 +193,7 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 
 	for _, id := range o.Map.ScopeNodes {
 		if n := s.Nodes[id]; n != nil && !n.WasScoped && !first.IsScopeNode(id) && !basis.IsScopeNode(id) {
-			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Spared: exemption})
+			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Exemption: exemption})
 		}
 	}
 	return found
@@ -205,7 +205,7 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 func (d *draft) takeOverMarks(found []Returned) {
 	for i, r := range found {
 		old := d.Nodes[r.Node]
-		if r.Kind != ReturnedMark || r.Spared != exemptCandidate || old == nil || old.Flags.MasterCandidate {
+		if r.Kind != ReturnedMark || r.Exemption != exemptCandidate || old == nil || old.Flags.MasterCandidate {
 			continue
 		}
 
@@ -220,14 +220,14 @@ func (d *draft) takeOverMarks(found []Returned) {
 		n.Serial++
 		d.putNode(&n)
 
-		found[i].Spared = ""
+		found[i].Exemption = ""
 	}
 }
 
 // followLostMarks restores the scope marks that a recovery had lost, on the nodes that are not
 // candidates. That changes the nodes' roles, so it must run before their grants are recomputed.
 func (d *draft) followLostMarks() {
-	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Spared == exemptCandidate }) {
+	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Exemption == exemptCandidate }) {
 		d.takeOverMarks(d.copyRecovered().Returned)
 	}
 }
@@ -239,7 +239,7 @@ func (s *State) hasReturnedMark(node cluster.NodeID) bool {
 func (r *Returned) describeMark() string {
 	status := "the node is marked again, and is not master capable"
 	if !r.IsSuspended() {
-		status = "it is not marked again, because " + r.Spared + ". Whatever that person left on it is root on all nodes"
+		status = "it is not marked again, because " + r.Exemption + ". Whatever that person left on it is root on all nodes"
 	}
 	return fmt.Sprintf("by map %s, which the recovery did not know, a scoped person was root on it; %s", r.Map, status)
 }

@@ -195,7 +195,7 @@ func TestG4OverruledMapNeedsSignatures(t *testing.T) {
 	s := new(state.State)
 	for _, m := range []*candmap.Map{former, basis, first} {
 		env := candmaptest.Seal(m)
-		s.Chain = append(s.Chain, state.ChainEntry{Version: m.At(), Hash: env.Hash(), Payload: env.Payload, Authority: true})
+		s.Chain = append(s.Chain, state.ChainEntry{Version: m.At(), Hash: env.Hash(), Payload: env.Payload, ChangesSigners: true})
 	}
 	newer, forged := candmaptest.Next(basis), candmaptest.Next(candmaptest.Next(former))
 	for name, tc := range map[string]struct {

@@ -13,7 +13,7 @@ func (l *holdingLab) makeTokenAsDeploy() pki.Record {
 	l.Now = l.Now.Add(time.Second)
 	r := l.Record(4)
 	r.Actor = state.FormatUserActor("deploy")
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 	return r
 }
 
@@ -41,7 +41,7 @@ func TestTokensEndWithAKnownPassword(t *testing.T) {
 		want     pki.RecordState
 	}{{"first", pki.RecordOpen}, {"second", pki.RecordRevoked}} {
 		l.setPassword("deploy", c.password, "alice")
-		if got := l.S.Admissions[r.ID].State; got != c.want {
+		if got := l.S.JoinTokens[r.ID].State; got != c.want {
 			t.Errorf("with the %s password the token is %s, want %s", c.password, got, c.want)
 		}
 	}

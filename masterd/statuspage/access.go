@@ -35,7 +35,7 @@ func people(s *state.State, now time.Time) []Person {
 			p.Access = append(p.Access, "unlock candidates and backups")
 		}
 		p.From = append(p.From, s.Origins(a)...)
-		p.Ended = a.Expired(now)
+		p.Expired = a.Expired(now)
 		if !a.Until.IsZero() {
 			p.Until = &a.Until
 		}

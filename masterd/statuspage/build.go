@@ -46,7 +46,7 @@ func Build(f *Facts) *Status {
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
 	if m := s.HeadMap(); m != nil {
-		out.Map = Spread{Version: s.Head().Version.String(), Issued: m.Issued}
+		out.Map = Propagation{Version: s.Head().Version.String(), Issued: m.Issued}
 	}
 
 	for _, n := range s.SortedNodes() {
@@ -80,7 +80,7 @@ func Build(f *Facts) *Status {
 
 // describeNode returns the page's entry for n. It also adds n to the counters in m, which show how many
 // nodes enforce the newest map.
-func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Node {
+func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Propagation) Node {
 	node := h.FindNode(n.UUID)
 	c := h.Contacts[n.UUID]
 	out := Node{Name: n.Name, Role: f.State.Role(n.UUID), Voter: n.Voter, Health: string(node.Condition()), Level: levels[node.Condition().Describe().Level]}
@@ -137,7 +137,7 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 			Credential: e.Credential,
 			Node:       e.Node,
 			Reason:     e.Reason,
-			Detail:     safetext.Line(e.AppendDoubt(e.Detail)),
+			Detail:     safetext.Line(e.AppendUncertainty(e.Detail)),
 			Until:      e.Until,
 			Remedy:     safetext.Line(e.Remedy),
 		})

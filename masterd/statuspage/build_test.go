@@ -177,7 +177,7 @@ func TestReadersAndSecrets(t *testing.T) {
 	f.lab.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{statetest.SSHKey(9, "alice")}, FromNodes: []cluster.NodeID{statetest.ID(3)}, Until: until}})
 	f.Audit = []json.RawMessage{json.RawMessage(`{"act":"failover","actor":"root"}`), json.RawMessage(`nonsense`), json.RawMessage(`{"act":"backup"}`)}
 	s := f.build()
-	if len(s.People) != 1 || s.People[0].Name != "alice" || s.People[0].From[0] != "node:node3.lab.test" || !s.People[0].Until.Equal(until) || s.People[0].Ended {
+	if len(s.People) != 1 || s.People[0].Name != "alice" || s.People[0].From[0] != "node:node3.lab.test" || !s.People[0].Until.Equal(until) || s.People[0].Expired {
 		t.Errorf("%+v", s.People)
 	}
 	if len(s.Audit) != 2 || s.Audit[0].Act != "backup" {

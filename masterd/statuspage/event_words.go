@@ -26,7 +26,7 @@ var actSentences = map[audit.Act]string{
 	audit.AccessSuspended:  "The master automatically suspended access of {target} after a recovery",
 	audit.AccessReturned:   "A recovery gave revoked access back to {target}",
 	audit.RevokedKeyUsed:   "The master examined a login to {target} with a revoked key",
-	audit.AdmissionRefused: "{self} did not allow a machine to join",
+	audit.JoinTokenRefused: "{self} did not allow a machine to join",
 	audit.TermRefused:      "{self} refused an implausible election by {target}",
 	audit.LogRefused:       "{self} refused to let {target} change committed data",
 	audit.HostKeysRefused:  "{self} refused the host keys that {target} reported",
@@ -36,7 +36,7 @@ var actSentences = map[audit.Act]string{
 	// causes some.
 	audit.RPCRefused: routine, audit.SignRefused: routine, audit.LinesLeftOut: routine,
 
-	audit.RPCServed: routine, audit.AdmissionSpent: routine,
+	audit.RPCServed: routine, audit.JoinTokenSpent: routine,
 	audit.GrantsIssued: routine, audit.CertificateRenewed: routine,
 }
 
@@ -48,9 +48,9 @@ var actActions = map[audit.Act]string{
 	audit.EnrollTPM:        "enroll the TPM of {target}",
 	audit.ExpiredRenewed:   "renew its expired certificate",
 	audit.AccessClosed:     "act on the remaining access of {target}",
-	audit.AdmissionCreated: "create a join token",
-	audit.AdmissionRevoked: "revoke a join token",
-	audit.AdmissionUsed:    "join the cluster",
+	audit.JoinTokenCreated: "create a join token",
+	audit.JoinTokenRevoked: "revoke a join token",
+	audit.JoinTokenUsed:    "join the cluster",
 }
 
 // changeActions holds the verb phrase that describes each kind of state command. If a command is only
@@ -100,7 +100,7 @@ var routineActions = map[string]string{
 	state.KindNodeIsolation:      "record the isolation of a node",
 	state.KindTick:               "record the time",
 	state.KindGrantIssue:         "record certificates for services",
-	state.KindRestartTurn:        "allow a restart of {target}",
+	state.KindRestartPermit:      "allow a restart of {target}",
 	state.KindRevocationsConfirm: "confirm revocations",
 	state.KindOverruled:          "record which maps a recovery overruled",
 	state.KindGanetiReport:       "report the state of Ganeti",

@@ -47,7 +47,7 @@ func (l *auditLine) nameSubject() string {
 	isAPIUser := l.Actor == state.FormatUserActor(name)
 
 	switch {
-	case l.Act == audit.AdmissionUsed || l.Act == audit.ExpiredRenewed:
+	case l.Act == audit.JoinTokenUsed || l.Act == audit.ExpiredRenewed:
 		return cmp.Or(l.Target, "A machine")
 	case l.Actor == state.SelfActor:
 		return "The master"
@@ -88,7 +88,7 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 	switch action := actActions[l.Act]; {
 	case l.Act == audit.Failover && l.hasSucceeded():
 		return l.reportOutcome(action + " to {target}")
-	case l.Act == audit.AdmissionCreated && l.Target != "":
+	case l.Act == audit.JoinTokenCreated && l.Target != "":
 		return l.reportOutcome(action + " for {target}")
 	case action != "":
 		return l.reportOutcome(action)

@@ -56,7 +56,7 @@ func TestEveryEventHasWords(t *testing.T) {
 		}
 	}
 	loggedOtherwise := []string{
-		state.KindAdmissionCreate, state.KindAdmissionRevoke, state.KindAdmissionSpent,
+		state.KindJoinTokenCreate, state.KindJoinTokenRevoke, state.KindJoinTokenSpent,
 		state.KindNodeAdmit, state.KindAdmins, state.KindJobSubmit, state.KindJobUpdate,
 	}
 	for _, kind := range findConstants(t, readSource(t, "../state/*.go"), `\sKind\w+ += "(.+?)"`) {

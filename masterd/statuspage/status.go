@@ -33,7 +33,7 @@ type Status struct {
 	Level    Level        `json:"level"`
 	Headline string       `json:"headline"`
 	Problems []Problem    `json:"problems"`
-	Map      Spread       `json:"map"`
+	Map      Propagation  `json:"map"`
 	Nodes    []Node       `json:"nodes"`
 	People   []Person     `json:"people"`
 	Grants   []Grant      `json:"grants"`
@@ -96,9 +96,9 @@ type Problem struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Spread shows how far the newest candidate map has propagated: Have is the number of nodes that
+// Propagation shows how far the newest candidate map has propagated: Have is the number of nodes that
 // enforce it.
-type Spread struct {
+type Propagation struct {
 	Version string    `json:"version"`
 	Issued  time.Time `json:"issued"`
 	Have    int       `json:"have"`
@@ -120,11 +120,11 @@ type Node struct {
 
 // Person is somebody with access to the cluster.
 type Person struct {
-	Name   string     `json:"name"`
-	Access []string   `json:"access"`
-	From   []string   `json:"from"` // allowed sources of SSH logins; empty means anywhere
-	Until  *time.Time `json:"until"`
-	Ended  bool       `json:"ended,omitempty"`
+	Name    string     `json:"name"`
+	Access  []string   `json:"access"`
+	From    []string   `json:"from"` // allowed sources of SSH logins; empty means anywhere
+	Until   *time.Time `json:"until"`
+	Expired bool       `json:"ended,omitempty"`
 }
 
 // Grant is the page's entry for one grant, with the number of nodes that receive it.

@@ -32,7 +32,7 @@ const (
 func (e *Enrollment) Run(ctx context.Context) error {
 	backoff := task.Backoff{First: watchEvery, Max: checkEvery}
 	for retry := time.Duration(0); ; {
-		stamp := e.stampFile()
+		fingerprint := e.fingerprintFile()
 		pause := checkEvery
 		switch r, ok := e.checkCredential(ctx); {
 		case !ok || r.err != nil || r.sealErr != nil:
@@ -45,7 +45,7 @@ func (e *Enrollment) Run(ctx context.Context) error {
 			retry = 0
 		}
 
-		if err := e.awaitChange(ctx, stamp, pause); err != nil {
+		if err := e.awaitChange(ctx, fingerprint, pause); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (e *Enrollment) Run(ctx context.Context) error {
 // awaitChange blocks until the credential should be checked again: a check was requested, the file's
 // metadata differs from stamp, or pause has elapsed. If the keyring has no lock key, it waits only for
 // a request.
-func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.Duration) error {
+func (e *Enrollment) awaitChange(ctx context.Context, fingerprint string, pause time.Duration) error {
 	var tick <-chan time.Time
 	if g, _ := e.snapshot(); g.hasLock() {
 		ticker := time.NewTicker(watchEvery)
@@ -70,24 +70,24 @@ func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.D
 			return nil
 		case <-tick:
 			pause -= watchEvery
-			if pause <= 0 || e.stampFile() != stamp {
+			if pause <= 0 || e.fingerprintFile() != fingerprint {
 				return nil
 			}
 		}
 	}
 }
 
-// stampFile returns the size and modification time of the credential's file and of its directory, as a
+// fingerprintFile returns the size and modification time of the credential's file and of its directory, as a
 // string for detecting changes. The directory is included because masterd may lack permission to look
 // inside it.
-func (e *Enrollment) stampFile() (stamp string) {
+func (e *Enrollment) fingerprintFile() (fingerprint string) {
 	path := tpm.CredentialPath(e.cfg.Paths)
 	for _, p := range []string{filepath.Dir(path), path} {
 		if info, err := os.Stat(p); err == nil {
-			stamp += fmt.Sprintln(p, info.Size(), info.ModTime().UnixNano())
+			fingerprint += fmt.Sprintln(p, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	return stamp
+	return fingerprint
 }
 
 func (e *Enrollment) snapshot() (goal, credentialState) {
@@ -105,7 +105,7 @@ func (e *Enrollment) checkCredential(ctx context.Context) (_ credentialState, ok
 	e.mu.Unlock()
 
 	before := e.State()
-	if e.useTurn(ctx, e.repairCredential) != nil {
+	if e.useTPM(ctx, e.repairCredential) != nil {
 		return credentialState{}, false
 	}
 

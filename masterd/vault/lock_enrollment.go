@@ -32,7 +32,7 @@ type Enrollment struct {
 	unsealed    func(fits bool)
 	sealTimeout time.Duration
 
-	turn    sync.Mutex // serializes calls to the TPM helper; must be acquired before mu
+	tpmLock sync.Mutex // serializes calls to the TPM helper; must be acquired before mu
 	due     chan struct{}
 	checked task.Bell
 
@@ -165,7 +165,7 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 	}
 
 	g := goal{ctx: ctx, id: key.ID(), key: key, next: next, reseal: resealAny}
-	defer e.seizeTurn(g)()
+	defer e.seizeTPM(g)()
 
 	r := credentialState{at: time.Now()}
 	if !e.lacksCredential() {
@@ -186,9 +186,9 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 	return nil
 }
 
-// seizeTurn sets e.goal to g, cancels any TPM call in progress, and acquires e.turn. The returned
+// seizeTPM sets e.goal to g, cancels any TPM call in progress, and acquires e.turn. The returned
 // function releases e.turn and requests a check of the credential.
-func (e *Enrollment) seizeTurn(g goal) (release func()) {
+func (e *Enrollment) seizeTPM(g goal) (release func()) {
 	e.mu.Lock()
 	e.goal = g
 	e.urgent = true
@@ -197,22 +197,22 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 	}
 	e.mu.Unlock()
 
-	e.turn.Lock()
+	e.tpmLock.Lock()
 	return func() {
 		e.mu.Lock()
 		e.urgent = false
 		e.mu.Unlock()
-		e.turn.Unlock()
+		e.tpmLock.Unlock()
 		task.Poke(e.due)
 	}
 }
 
-// useTurn calls f while holding e.turn, the mutex that serializes TPM calls. f gets the desired and the
-// last known state of the TPM credential, and useTurn stores the state that f returns. If a change of
-// the lock key interrupts f, useTurn stores nothing and returns errInterrupted.
-func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, credentialState) credentialState) error {
-	e.turn.Lock()
-	defer e.turn.Unlock()
+// useTPM calls f while holding e.turn, the mutex that serializes TPM calls. f gets the desired and the
+// last known state of the TPM credential, and useTPM stores the state that f returns. If a change of
+// the lock key interrupts f, useTPM stores nothing and returns errInterrupted.
+func (e *Enrollment) useTPM(ctx context.Context, f func(context.Context, goal, credentialState) credentialState) error {
+	e.tpmLock.Lock()
+	defer e.tpmLock.Unlock()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -250,7 +250,7 @@ var ErrNoLockKey = cluster.Errorf(cluster.CodeConflict, "this node has no lock k
 // process running as root must have called tpm.Permit first.
 func (e *Enrollment) Enroll(ctx context.Context) error {
 	var failed error
-	err := e.useTurn(ctx, func(ctx context.Context, g goal, last credentialState) credentialState {
+	err := e.useTPM(ctx, func(ctx context.Context, g goal, last credentialState) credentialState {
 		if g.key.IsZero() {
 			failed = ErrNoLockKey
 			return last

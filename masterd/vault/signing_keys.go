@@ -34,15 +34,15 @@ func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, e
 	return key, err
 }
 
-// Settle tells the vault which signing key the map lists for this node. During a renewal the vault has
+// SelectSigningKey tells the vault which signing key the map lists for this node. During a renewal the vault has
 // two signing keys, and Settle makes the listed key the current one.
-func (v *Vault) Settle(listed candmap.SigningKey) {
+func (v *Vault) SelectSigningKey(listed candmap.SigningKey) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.settleLocked(listed)
+	v.selectSigningKeyLocked(listed)
 }
 
-func (v *Vault) settleLocked(listed candmap.SigningKey) {
+func (v *Vault) selectSigningKeyLocked(listed candmap.SigningKey) {
 	if v.other != nil && bytes.Equal(candmap.PublicHalf(v.other), listed) {
 		v.signing, v.other = v.other, v.signing
 	}
@@ -77,7 +77,7 @@ func (v *Vault) newestLocked() ed25519.PrivateKey {
 // signing key that this node's map lists. If o.Keep is that key, the previous key is destroyed. If this
 // node's newest key is in o.Avoid, a new key is created.
 func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {
-	v.settleLocked(listed)
+	v.selectSigningKeyLocked(listed)
 	if len(listed) > 0 && bytes.Equal(o.Keep, listed) {
 		if !bytes.Equal(candmap.PublicHalf(v.signing), listed) {
 			return keysLost("the signing key that the map lists is not here")

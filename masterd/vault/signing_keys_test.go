@@ -43,7 +43,7 @@ func (k *signingKit) held(listed candmap.SigningKey) (keys []candmap.SigningKey)
 	if err := v.Open(contextOf(keysOf(1, 1))); err != nil {
 		k.t.Fatal(err)
 	}
-	v.Settle(listed)
+	v.SelectSigningKey(listed)
 	for _, key := range v.Signers() {
 		keys = append(keys, candmap.PublicHalf(key))
 	}

@@ -326,7 +326,7 @@ func (c *check) hasComparableFiles(n *state.Node) bool {
 
 // reportJoinTokens reports join tokens with which machines can still join.
 func (c *check) reportJoinTokens() {
-	for _, r := range c.s.LiveAdmissions(c.now) {
+	for _, r := range c.s.LiveJoinTokens(c.now) {
 		c.reportNotice(fmt.Sprintf("a join token for %s is valid until %s ('gnt-node tokens list').", r.Name, clocks.FormatTime(r.Expires)))
 	}
 }

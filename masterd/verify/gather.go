@@ -20,7 +20,7 @@ import (
 )
 
 // gatherStates queries the state, clock and release of all online nodes in parallel, and reports the
-// nodes that do not answer. It retries up to settleTries times while any node has an old or stale map.
+// nodes that do not answer. It retries up to recheckTries times while any node has an old or stale map.
 func (c *check) gatherStates(ctx context.Context) {
 	c.writeSection("Gathering data (%d nodes)", len(c.listOnline()))
 
@@ -29,11 +29,11 @@ func (c *check) gatherStates(ctx context.Context) {
 		c.refreshState()
 		c.now = c.clock()
 		failed = c.askStates(ctx, failed)
-		if try == settleTries || (c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale)) {
+		if try == recheckTries || (c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale)) {
 			break
 		}
 
-		if task.Pause(ctx, settlePause, nil) != nil {
+		if task.Pause(ctx, recheckPause, nil) != nil {
 			return
 		}
 	}

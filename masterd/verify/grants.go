@@ -16,7 +16,7 @@ import (
 
 // GrantAsker queries a node for the state of the files that its services receive through grants.
 type GrantAsker interface {
-	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
+	AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
 
 // grantsWait is how long a node may take to apply a recent change to its grants before it answers.
@@ -42,7 +42,7 @@ func (c *check) askGrants(ctx context.Context) *grantReports {
 
 	nodes := c.listAnswering()
 	for _, n := range nodes {
-		r.asked[n.UUID] = buildSettleRequest(c.s, n.UUID)
+		r.asked[n.UUID] = buildGrantsRequest(c.s, n.UUID)
 	}
 
 	r.background.Go(func() { c.ask.RefreshRotations(ctx) })
@@ -50,7 +50,7 @@ func (c *check) askGrants(ctx context.Context) *grantReports {
 		for _, a := range task.Collect(nodes, task.Unlimited, func(n *state.Node) (rpc.GrantsReport, error) {
 			ctx, cancel := context.WithTimeout(ctx, askTimeout)
 			defer cancel()
-			return c.ask.GrantsSettle(ctx, n.UUID, r.asked[n.UUID])
+			return c.ask.AwaitGrants(ctx, n.UUID, r.asked[n.UUID])
 		}) {
 			r.answers[a.Item.UUID] = a
 		}
@@ -58,9 +58,9 @@ func (c *check) askGrants(ctx context.Context) *grantReports {
 	return r
 }
 
-// buildSettleRequest builds the request that asks node id whether its services' files match the grants
+// buildGrantsRequest builds the request that asks node id whether its services' files match the grants
 // and trusted CAs that the roster specifies.
-func buildSettleRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleRequest {
+func buildGrantsRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleRequest {
 	req := rpc.GrantsSettleRequest{Full: true, WaitMS: grantsWait.Milliseconds(), Check: s.GrantsOf(id).HasCheck()}
 	if set := s.Roster().Settings(); set != nil {
 		req.Trust = set.Grants
@@ -94,7 +94,7 @@ func (c *check) checkGrants(r *grantReports) {
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		asked, ok := r.asked[n.UUID]
 		switch err := r.answers[n.UUID].Err; {
-		case !ok, latest.Node(n.UUID) == nil, buildSettleRequest(latest, n.UUID) != asked: // the node or its grants changed during the run
+		case !ok, latest.Node(n.UUID) == nil, buildGrantsRequest(latest, n.UUID) != asked: // the node or its grants changed during the run
 		case c.isWiped(n): // the files of its services are lost, too, and the remedy is the same
 		case err != nil:
 			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).

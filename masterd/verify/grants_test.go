@@ -50,8 +50,8 @@ func (f *granted) put(kind, name, text string) {
 	f.lab.Do(state.KindGrantValue, state.GrantValueChange{Kind: kind, Name: name, Content: content})
 }
 
-// GrantsSettle implements GrantAsker. All nodes have what they should.
-func (f *granted) GrantsSettle(_ context.Context, node cluster.NodeID, q rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+// AwaitGrants implements GrantAsker. All nodes have what they should.
+func (f *granted) AwaitGrants(_ context.Context, node cluster.NodeID, q rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	r := rpc.GrantsReport{Trust: q.Trust, List: q.List}
 	for _, i := range f.lab.S.GrantsOf(node).Items {
 		g := rpc.GrantReport{Name: i.Name}

@@ -410,7 +410,7 @@ func (*field) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
 	return rpc.VersionReply{}, errUnanswered
 }
 
-func (*field) GrantsSettle(context.Context, cluster.NodeID, rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+func (*field) AwaitGrants(context.Context, cluster.NodeID, rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	return rpc.GrantsReport{}, errUnanswered
 }
 

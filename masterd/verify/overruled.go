@@ -71,7 +71,7 @@ func ExamineClaim(
 	if refusal != nil {
 		return []state.Returned{{
 			Kind: state.ReturnedClaim, Node: n.UUID, Value: strconv.FormatUint(n.Incarnation, 10), Map: claim.Version,
-			Spared: "it does not prove that: " + safetext.Shorten(safetext.Line(refusal.Error()), maxRefusal),
+			Exemption: "it does not prove that: " + safetext.Shorten(safetext.Line(refusal.Error()), maxRefusal),
 		}}, false, nil
 	}
 

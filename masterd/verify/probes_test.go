@@ -221,7 +221,7 @@ func TestDeadNodeCostsOneTimeout(t *testing.T) {
 		}
 		began := time.Now()
 		ok, got := f.run()
-		if took := time.Since(began); took > askTimeout+settleTries*settlePause {
+		if took := time.Since(began); took > askTimeout+recheckTries*recheckPause {
 			t.Errorf("a dead node cost %s", took)
 		}
 		if ok || !slices.ContainsFunc(got, func(l string) bool { return strings.Contains(l, "ENODERPC:node:node4.lab.test:while contacting node") }) {

@@ -147,8 +147,8 @@ type View func() (*state.State, *candmap.Verified)
 // How many times, and at what interval, verify polls again while the newest map has not reached every
 // node. A change that is still propagating should not be reported as a fault.
 const (
-	settleTries = 5
-	settlePause = 200 * time.Millisecond
+	recheckTries = 5
+	recheckPause = 200 * time.Millisecond
 )
 
 // Run verifies the cluster and returns the findings. It also passes each line of the report to
@@ -288,8 +288,8 @@ func (c *check) checkConfig(ctx context.Context) {
 
 // awaitPublished waits briefly for the newest committed map to be published.
 func (c *check) awaitPublished(ctx context.Context) {
-	for try := 0; c.s.Head().Hash != c.held.Hash && try < settleTries; try++ {
-		if task.Pause(ctx, settlePause, nil) != nil {
+	for try := 0; c.s.Head().Hash != c.held.Hash && try < recheckTries; try++ {
+		if task.Pause(ctx, recheckPause, nil) != nil {
 			return
 		}
 		c.refreshState()

@@ -361,7 +361,7 @@ func TestFlagsAndMapDisagree(t *testing.T) {
 func TestSettlingNodesAreAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newField(t)
-		settled := time.Now().Add(2 * settlePause)
+		settled := time.Now().Add(2 * recheckPause)
 		f.late = func(id cluster.NodeID, a *rpc.NodeState) {
 			if id == statetest.ID(4) && time.Now().Before(settled) {
 				a.Version = cluster.Version{Epoch: 1, Version: 1}

@@ -64,25 +64,25 @@ type Accounts struct {
 	valid    []string           // fingerprints of the valid keys that the last search looked for
 	contents map[string]content // cached results, keyed by account name
 
-	// authorities maps each account that can become root and has cert-authority lines to a digest of
+	// userCAs maps each account that can become root and has cert-authority lines to a digest of
 	// those lines' keys.
-	authorities atomic.Pointer[map[string]cluster.Digest]
-	files       readers[content]
-	homes       readers[[]os.DirEntry]
+	userCAs atomic.Pointer[map[string]cluster.Digest]
+	files   readers[content]
+	homes   readers[[]os.DirEntry]
 
-	adminFiles atomic.Pointer[[]string] // see noteAdminFiles
-	stamps     readers[string]
+	adminFiles   atomic.Pointer[[]string] // see noteAdminFiles
+	fingerprints readers[string]
 }
 
 // content is the result of reading one account's authorized keys files.
 type content struct {
-	keys        []rpc.AccountKey // the preferred keys (see readAccount); their Privilege field is filled in later
-	further     []rpc.AccountKey // the other keys, which are reported only as far as the report has room
-	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
-	authority   rpc.AccountKey   // the first line with cert-authority
-	files       []string         // the account's key files, whether they exist or not
-	basis       string           // see describeBasis
-	err         error            // read error; if set, keys may be incomplete
+	keys    []rpc.AccountKey // the preferred keys (see readAccount); their Privilege field is filled in later
+	further []rpc.AccountKey // the other keys, which are reported only as far as the report has room
+	userCAs cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
+	userCA  rpc.AccountKey   // the first line with cert-authority
+	files   []string         // the account's key files, whether they exist or not
+	basis   string           // see describeBasis
+	err     error            // read error; if set, keys may be incomplete
 }
 
 // AccountsResult is the result of a search in other accounts.
@@ -100,7 +100,7 @@ type AccountsResult struct {
 // AddSources reports in r, as additional ways to become root, the privileged accounts in which the last
 // search found cert-authority lines. It does not wait for a running search.
 func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
-	found := s.authorities.Load()
+	found := s.userCAs.Load()
 	if found == nil {
 		return
 	}
@@ -132,7 +132,7 @@ func (s *Accounts) Search(ctx context.Context, q AccountsQuery) AccountsResult {
 	s.noteAdminFiles(accounts)
 
 	var out AccountsResult
-	authorities := map[string]cluster.Digest{}
+	userCAs := map[string]cluster.Digest{}
 	privilegeOf := map[string]string{}
 	var unread, certified []fault.Unchecked
 	var further [][]rpc.AccountKey
@@ -144,17 +144,17 @@ func (s *Accounts) Search(ctx context.Context, q AccountsQuery) AccountsResult {
 			further = append(further, c.further)
 		}
 
-		hasAuthority := c.authorities != (cluster.Digest{})
-		if hasAuthority && a.privilege != "" {
-			authorities[a.Name] = c.authorities
+		hasUserCA := c.userCAs != (cluster.Digest{})
+		if hasUserCA && a.privilege != "" {
+			userCAs[a.Name] = c.userCAs
 		}
 		if c.err != nil {
 			unread = append(unread, describeUnread(a.Name, c.err))
-		} else if hasAuthority && a.privilege == "" {
-			certified = append(certified, describeAuthority(c.authority))
+		} else if hasUserCA && a.privilege == "" {
+			certified = append(certified, describeUserCA(c.userCA))
 		}
 	}
-	s.authorities.Store(&authorities)
+	s.userCAs.Store(&userCAs)
 
 	out.Keys = append(out.Keys, q.Connections...)
 	out.Unchecked = slices.Concat(rights.gaps, summarizeUnread(unread), summarizeUnread(certified))
@@ -338,7 +338,7 @@ func describeBasis(q AccountsQuery, a account) string { return fmt.Sprint(a, q.G
 // addEarlier merges the results of an earlier search into c after a failed read, so that the failure
 // does not make reported keys appear to be gone.
 func (c *content) addEarlier(earlier content) {
-	c.authorities = cmp.Or(earlier.authorities, c.authorities)
+	c.userCAs = cmp.Or(earlier.userCAs, c.userCAs)
 	for _, k := range earlier.keys {
 		if len(c.keys) < rpc.MaxAccountKeys && !slices.ContainsFunc(c.keys, func(o rpc.AccountKey) bool { return o.Key == k.Key }) {
 			c.keys = append(c.keys, k)
@@ -394,8 +394,8 @@ func readAccount(ctx context.Context, q AccountsQuery, a account, lost map[strin
 	seen := map[string]bool{}
 	add := func(line sshkeys.ForeignKey, k rpc.AccountKey) {
 		if slices.Contains(line.Options, "cert-authority") {
-			c.authorities = cluster.DigestOf(fmt.Appendln(nil, c.authorities, k.Key))
-			c.authority = cmp.Or(c.authority, k)
+			c.userCAs = cluster.DigestOf(fmt.Appendln(nil, c.userCAs, k.Key))
+			c.userCA = cmp.Or(c.userCA, k)
 		}
 		switch {
 		case seen[k.Key]:

@@ -13,17 +13,17 @@ import (
 	"rolekey/internal/slack"
 )
 
-// stampTime is how long StampFiles waits for the file systems.
-const stampTime = 100 * time.Millisecond
+// fingerprintLimit is how long FingerprintFiles waits for the file systems.
+const fingerprintLimit = 100 * time.Millisecond
 
 // privilegeFiles are the usual places that decide which accounts exist and can become root.
 var privilegeFiles = slices.Concat(
 	[]string{"/etc/passwd", "/etc/group", "/etc/sudoers.d", "/usr/etc/sudoers.d"}, sudoConfs, slices.Concat(standardPolicies...))
 
-// StampFiles returns a text that changes when a new search may find other keys in the accounts that are
+// FingerprintFiles returns a text that changes when a new search may find other keys in the accounts that are
 // known to be able to become root. It covers privilegeFiles, and the key files that the last search has
 // read for these accounts. It opens no file, and does not wait for a running search.
-func (s *Accounts) StampFiles(ctx context.Context, at paths.Layout) string {
+func (s *Accounts) FingerprintFiles(ctx context.Context, at paths.Layout) string {
 	var files []string
 	for _, path := range privilegeFiles {
 		files = append(files, at.In(path))
@@ -32,17 +32,17 @@ func (s *Accounts) StampFiles(ctx context.Context, at paths.Layout) string {
 		files = append(files, *found...)
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, stampTime)
+	ctx, cancel := slack.WithTimeout(ctx, fingerprintLimit)
 	defer cancel()
 
-	stamp, err := s.stamps.beginRead(ctx, "", 1, func() (string, error) { return stampFiles(files), nil })(ctx)
+	fingerprint, err := s.fingerprints.beginRead(ctx, "", 1, func() (string, error) { return fingerprintFiles(files), nil })(ctx)
 	if err != nil {
 		return err.Error() // a home on a dead server; the next search reports that
 	}
-	return stamp
+	return fingerprint
 }
 
-func stampFiles(files []string) string {
+func fingerprintFiles(files []string) string {
 	var b strings.Builder
 	for _, path := range files {
 		info, err := os.Stat(path)
@@ -56,7 +56,7 @@ func stampFiles(files []string) string {
 	return b.String()
 }
 
-// noteAdminFiles records, for StampFiles, the key files of those accounts that are known to be able to
+// noteAdminFiles records, for FingerprintFiles, the key files of those accounts that are known to be able to
 // become root. The caller must hold s.mu.
 func (s *Accounts) noteAdminFiles(accounts []account) {
 	var files []string

@@ -23,11 +23,11 @@ func TestStampFollowsPrivilegedAccounts(t *testing.T) {
 		})
 
 		for path, want := range map[string]bool{"/home/git": false, "/home/carol": true, "/etc/group": true} {
-			before := s.StampFiles(t.Context(), at)
+			before := s.FingerprintFiles(t.Context(), at)
 			if err := os.WriteFile(at.In(path), []byte("# changed\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if got := s.StampFiles(t.Context(), at) != before; got != want {
+			if got := s.FingerprintFiles(t.Context(), at) != before; got != want {
 				t.Errorf("a change of %s changes the stamp: %t, want %t", path, got, want)
 			}
 		}

@@ -22,9 +22,9 @@ func describeUnasked(endpoint string, err error) fault.Unchecked {
 	return c
 }
 
-// describeAuthority returns a "not checked" entry for a cert-authority line in an account that cannot
+// describeUserCA returns a "not checked" entry for a cert-authority line in an account that cannot
 // become root.
-func describeAuthority(line rpc.AccountKey) fault.Unchecked {
+func describeUserCA(line rpc.AccountKey) fault.Unchecked {
 	c := describeUnread(line.Account, fmt.Errorf("line %d of %s has cert-authority", line.Line, line.File))
 	c.Lasting = fault.SiteCertAuthority
 	return c

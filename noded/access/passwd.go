@@ -37,9 +37,9 @@ type privileges struct {
 	memberOf   map[string][]string // supplementary group IDs, keyed by account name
 	sudoers    []sudoers           // one for each policy that sudo or sudo-rs may use
 
-	// doubt is the reason why privileges could not be fully determined, or "". If it is set, every
+	// uncertainty is the reason why privileges could not be fully determined, or "". If it is set, every
 	// account is assumed to be able to become root.
-	doubt        string
+	uncertainty  string
 	hasDirectory bool              // accounts may also come from a directory service
 	gaps         []fault.Unchecked // reasons why the list of accounts may be incomplete
 }
@@ -62,12 +62,14 @@ func readPrivileges(at paths.Layout) *privileges {
 		p.sudoers = append(p.sudoers, p.readSudoers(path))
 	}
 	if slices.ContainsFunc([]string{"/etc/doas.conf", "/etc/doas.d", "/usr/local/etc/doas.conf"}, p.mayExist) {
-		p.noteDoubt("doas is configured")
+		p.noteUncertainty("doas is configured")
 	}
 	return p
 }
 
-func (p *privileges) noteDoubt(why string) { p.doubt = cmp.Or(p.doubt, "assumed: "+why) }
+func (p *privileges) noteUncertainty(why string) {
+	p.uncertainty = cmp.Or(p.uncertainty, "assumed: "+why)
+}
 
 func (p *privileges) mayExist(path string) bool {
 	_, err := os.Stat(p.at.In(path))
@@ -84,7 +86,7 @@ func (p *privileges) readFile(path string) (string, error) {
 		text, err = io.ReadAll(f)
 	}
 	if err != nil {
-		p.noteDoubt(path + " cannot be read")
+		p.noteUncertainty(path + " cannot be read")
 	}
 	return string(text), err
 }
@@ -145,7 +147,7 @@ func (p *privileges) isDirectory(service string) bool {
 }
 
 func (p *privileges) noteDirectory(database, service string) {
-	p.noteDoubt("a directory service may give rights: " + service)
+	p.noteUncertainty("a directory service may give rights: " + service)
 	gap := fault.Unchecked{
 		Kind:    fault.UncheckedDirectory,
 		Subject: service,
@@ -185,7 +187,7 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 	}
 
 	out.isAdmin = out.privilege != ""
-	out.privilege = cmp.Or(out.privilege, p.doubt)
+	out.privilege = cmp.Or(out.privilege, p.uncertainty)
 	return out
 }
 

@@ -73,10 +73,10 @@ func (p *privileges) readSudoConf(path string) (policies [][]string) {
 
 	// sudo loads only one policy plugin. So beside sudoers_policy, an unknown plugin is of another kind.
 	if len(plugins) > 0 && !slices.Contains(plugins, "sudoers_policy") {
-		p.noteDoubt("sudo has the plugin " + plugins[0])
+		p.noteUncertainty("sudo has the plugin " + plugins[0])
 	}
 	if slices.ContainsFunc(slices.Concat(policies...), func(file string) bool { return !filepath.IsAbs(file) }) {
-		p.noteDoubt("sudoers_file in " + path + " is not an absolute path")
+		p.noteUncertainty("sudoers_file in " + path + " is not an absolute path")
 	}
 	return policies
 }

@@ -65,13 +65,13 @@ func (p *privileges) readSudoers(path string) sudoers {
 
 	for _, user := range policy.expandUsers() {
 		if user == "ALL" || !sudoPlainName().MatchString(user) {
-			p.noteDoubt("sudoers has a rule for " + user)
+			p.noteUncertainty("sudoers has a rule for " + user)
 		}
 		out.named[out.normalize(user)] = true
 	}
 
 	if policy.mayBeOn["always_query_group_plugin"] {
-		p.noteDoubt("sudo gets groups from a plugin")
+		p.noteUncertainty("sudo gets groups from a plugin")
 	}
 	return out
 }
@@ -210,7 +210,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 		switch directive {
 		case "@include", "#include":
 			if _, err := os.Stat(p.at.In(name)); err != nil {
-				p.noteDoubt("sudoers includes " + name)
+				p.noteUncertainty("sudoers includes " + name)
 			}
 			lines = append(lines, p.readSudoersLines(name, seen)...)
 		case "@includedir", "#includedir":
@@ -218,7 +218,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 			// sudo ignores a missing include directory, so that is harmless. But if the name contains
 			// special characters, sudo may resolve it to a different directory that does exist.
 			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ ":`); err != nil && !isAbsent {
-				p.noteDoubt("sudoers includes " + name)
+				p.noteUncertainty("sudoers includes " + name)
 			}
 
 			for _, e := range entries {

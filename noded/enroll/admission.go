@@ -22,15 +22,15 @@ import (
 )
 
 const (
-	// admissionTimeout is how long a join keeps retrying after its first failure. It allows for the
+	// joinExchangeTimeout is how long a join keeps retrying after its first failure. It allows for the
 	// election of a new master, which may take a minute (guarantee G11 in docs/security.rst).
-	admissionTimeout = 90 * time.Second
-	admissionPause   = time.Second
+	joinExchangeTimeout = 90 * time.Second
+	joinExchangePause   = time.Second
 )
 
-// admission is the client side of the exchange in which this machine uses a join token to join a
+// joinExchange is the client side of the exchange in which this machine uses a join token to join a
 // cluster. It authenticates the cluster solely by the map hash in the token.
-type admission struct {
+type joinExchange struct {
 	token          pki.TokenFields
 	body           rpc.AdmitBody
 	server, caller identity.Request // requests for the node's server and client certificates
@@ -50,8 +50,8 @@ type welcome struct {
 	cas    [][]byte // CA certificates to trust, in DER form
 }
 
-func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs []netip.Addr) (*admission, error) {
-	a := &admission{token: t, now: i.cfg.Now}
+func (i *Installer) newJoinExchange(ctx context.Context, t pki.TokenFields, addrs []netip.Addr) (*joinExchange, error) {
+	a := &joinExchange{token: t, now: i.cfg.Now}
 	var err error
 	if a.server, a.caller, err = identity.Prepare(i.joinDir()); err != nil {
 		return nil, err
@@ -81,14 +81,14 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 // errNotYet marks a temporary failure of a join, which is worth retrying soon.
 var errNotYet = errors.New("the cluster has no master at present")
 
-// run finds the master and requests admission, retrying temporary failures for up to admissionTimeout.
+// run finds the master and requests admission, retrying temporary failures for up to joinExchangeTimeout.
 //
 // The join token contains the hash of a map. A server gets the request only after proving that it is a
 // candidate in that map, or in a verified successor of that map.
-func (a *admission) run(ctx context.Context) (*welcome, error) {
+func (a *joinExchange) run(ctx context.Context) (*welcome, error) {
 	w, err := a.round(ctx)
-	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionTimeout; {
-		if err := task.Pause(ctx, admissionPause, nil); err != nil {
+	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < joinExchangeTimeout; {
+		if err := task.Pause(ctx, joinExchangePause, nil); err != nil {
 			return nil, err
 		}
 		w, err = a.round(ctx)
@@ -101,7 +101,7 @@ func (a *admission) run(ctx context.Context) (*welcome, error) {
 //
 // If a candidate has answered but no master is reached, the network works and the master may just be
 // changing. The error then wraps errNotYet.
-func (a *admission) round(ctx context.Context) (*welcome, error) {
+func (a *joinExchange) round(ctx context.Context) (*welcome, error) {
 	queue := slices.Concat(a.token.Candidates, listVoterAddresses(a.seen))
 	var tried []netip.AddrPort
 	var reasons []string
@@ -155,7 +155,7 @@ var errNoSSH = errors.New("check sshd")
 
 // ask contacts the candidate at the given address, and requests admission if that candidate is the
 // master. Otherwise isMaster is false, and w contains only the candidate's verified maps.
-func (a *admission) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
+func (a *joinExchange) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
 	conn, err := a.client.DialAdmission(ctx, to, nil)
 	if err != nil {
 		return nil, false, err
@@ -203,7 +203,7 @@ func masterAddresses(m *candmap.Verified) []netip.AddrPort {
 
 // meet makes the first call of a join, which reveals only the map hash from the join token. It verifies
 // the maps in the reply, checks that the server is a candidate, and returns the server's node ID.
-func (a *admission) meet(ctx context.Context, conn *rpc.AdmissionConn, to netip.AddrPort) (*welcome, cluster.NodeID, error) {
+func (a *joinExchange) meet(ctx context.Context, conn *rpc.AdmissionConn, to netip.AddrPort) (*welcome, cluster.NodeID, error) {
 	w := &welcome{}
 	if err := conn.Call(ctx, rpc.MethodAdmit, "", rpc.AdmitRequest{Pin: a.token.MapPin}, &w.reply); err != nil {
 		return nil, cluster.NodeID{}, err
@@ -273,7 +273,7 @@ func (w *welcome) candidate(cs tls.ConnectionState) (cluster.NodeID, error) {
 // apply makes the second call of a join, which sends the admission request. The request includes a
 // proof that this machine has the join token. The proof is valid only on this TLS connection. The reply
 // is stored in w and verified.
-func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welcome) error {
+func (a *joinExchange) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welcome) error {
 	raw, err := json.Marshal(a.body)
 	if err != nil {
 		return fmt.Errorf("encode admission request: %w", err)
@@ -313,7 +313,7 @@ func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welco
 // The trusted CAs are those in the roster. During a CA rotation there are two, and either may have
 // issued this node's certificates. At lower feature levels the roster lists no CA, and the single CA in
 // the reply is used.
-func (a *admission) check(w *welcome, server []*x509.Certificate) error {
+func (a *joinExchange) check(w *welcome, server []*x509.Certificate) error {
 	docs := map[cluster.Digest][]byte{}
 	for _, d := range w.reply.Docs {
 		docs[cluster.DigestOf(d)] = d

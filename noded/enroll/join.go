@@ -97,7 +97,7 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 	if err := i.cfg.Step("keys"); err != nil {
 		return reply, err
 	}
-	a, err := i.newAdmission(ctx, t, addrs)
+	a, err := i.newJoinExchange(ctx, t, addrs)
 	if err != nil {
 		return reply, err
 	}

@@ -167,7 +167,7 @@ func TestHooksStartByTheMap(t *testing.T) {
 		t.Error("it ran")
 	}
 	for range maxCalls {
-		h.turns <- struct{}{}
+		h.slots <- struct{}{}
 	}
 	_, err := h.run(t.Context(), hookstest.PreModify, direct)
 	if cluster.CodeOf(err) != cluster.CodeBusy {

@@ -21,7 +21,7 @@ type Runner struct {
 	audit   *audit.Log
 	dir     string          // top-level hooks directory
 	above   []string        // parent directories of dir, whose permissions are also checked
-	turns   chan struct{}   // semaphore that limits concurrent calls to maxCalls
+	slots   chan struct{}   // semaphore that limits concurrent calls to maxCalls
 	script  time.Duration   // timeout for one script
 	phase   time.Duration   // total timeout for all scripts of one call
 	running sync.WaitGroup  // counts the scripts that are still running
@@ -37,7 +37,7 @@ func New(at paths.Layout, log *audit.Log) *Runner {
 		audit:  log,
 		dir:    at.HooksDir(),
 		above:  []string{at.ConfigDir()},
-		turns:  make(chan struct{}, maxCalls),
+		slots:  make(chan struct{}, maxCalls),
 		script: rpc.HookScriptLimit,
 		phase:  rpc.HookPhaseLimit,
 		owners: trustedOwners(),
@@ -93,8 +93,8 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 	}
 
 	select {
-	case h.turns <- struct{}{}:
-		defer func() { <-h.turns }()
+	case h.slots <- struct{}{}:
+		defer func() { <-h.slots }()
 	default:
 		return reply, cluster.Errorf(cluster.CodeBusy, "this node runs hooks of %d other calls", maxCalls)
 	}

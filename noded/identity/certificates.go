@@ -48,9 +48,9 @@ type Certificates struct {
 	Server *Pair // TLS server certificate, for incoming calls
 	Caller *Pair // TLS client certificate, for calls to other nodes
 
-	cfg         Config
-	authorities authorities
-	contacted   chan struct{} // closed once the master knows that this node has joined
+	cfg        Config
+	trustedCAs trustedCAs
+	contacted  chan struct{} // closed once the master knows that this node has joined
 
 	progress pending.Progress[<-chan struct{}] // tracks whether Renew has handled the latest signal on cfg.News
 }
@@ -61,7 +61,7 @@ func Open(cfg Config) (*Certificates, error) {
 	if !atomicfile.Exists(c.contactPath()) {
 		close(c.contacted)
 	}
-	if err := c.authorities.open(cfg.Paths.CACert()); err != nil {
+	if err := c.trustedCAs.open(cfg.Paths.CACert()); err != nil {
 		return nil, err
 	}
 	var serverErr, callerErr error
@@ -78,15 +78,15 @@ func (c *Certificates) contactPath() string {
 func (c *Certificates) Contacted() <-chan struct{} { return c.contacted }
 
 // Roots returns the CA certificates that this node trusts.
-func (c *Certificates) Roots() *pki.Roots { return c.authorities.get() }
+func (c *Certificates) Roots() *pki.Roots { return c.trustedCAs.get() }
 
 // RootDigests returns the digests of the trusted CA certificates.
-func (c *Certificates) RootDigests() []cluster.Digest { return c.authorities.digests() }
+func (c *Certificates) RootDigests() []cluster.Digest { return c.trustedCAs.digests() }
 
 // FollowRoots replaces the trusted CAs with those listed in v's roster, and reports whether they
 // changed. It returns an error if the roster's CA certificates are invalid or could not be saved.
 func (c *Certificates) FollowRoots(v *candmap.View) (changed bool, err error) {
-	return c.authorities.follow(v, c.cfg.Identity.Cluster)
+	return c.trustedCAs.follow(v, c.cfg.Identity.Cluster)
 }
 
 // pair returns the certificate and key of the given kind. It returns nil for an unknown kind, and for

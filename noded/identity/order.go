@@ -40,7 +40,7 @@ func (c *Certificates) ServePrepare(ctx context.Context, q *rpc.Request) (any, e
 		return nil, err
 	}
 
-	reply := rpc.CertPrepareReply{Roots: c.authorities.digests()}
+	reply := rpc.CertPrepareReply{Roots: c.trustedCAs.digests()}
 	if v := c.cfg.View(); v.Complete() {
 		reply.Roster = v.Roster.Hash()
 	}
@@ -135,7 +135,7 @@ func (c *Certificates) install(ctx context.Context, order rpc.InstalledCert) (cl
 		return cluster.Digest{}, cluster.Errorf(cluster.CodeConflict, "the map that this node holds does not list it yet")
 	}
 
-	if err := c.authorities.save(); err != nil {
+	if err := c.trustedCAs.save(); err != nil {
 		return cluster.Digest{}, err
 	}
 

@@ -19,9 +19,9 @@ const (
 
 // Pair is a certificate and its key. A renewal can replace them at any time.
 type Pair struct {
-	files pki.Files
-	turn  sync.Mutex // guards Pair.files
-	used  atomic.Pointer[pki.Pair]
+	files     pki.Files
+	filesLock sync.Mutex // guards Pair.files
+	used      atomic.Pointer[pki.Pair]
 }
 
 func openPair(dir, name string) (*Pair, error) {
@@ -52,22 +52,22 @@ func (p *Pair) Key() crypto.Signer { return p.used.Load().Key() }
 
 // next returns the new key for a renewal that this node started.
 func (p *Pair) next() (crypto.Signer, error) {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.filesLock.Lock()
+	defer p.filesLock.Unlock()
 	return p.files.Prepare()
 }
 
 // nextByOrder returns the new key for a renewal that the master started.
 func (p *Pair) nextByOrder(now time.Time) (crypto.Signer, error) {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.filesLock.Lock()
+	defer p.filesLock.Unlock()
 	return p.files.PrepareAnew(now)
 }
 
 // install saves a certificate and uses it for new connections.
 func (p *Pair) install(cert *x509.Certificate) error {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.filesLock.Lock()
+	defer p.filesLock.Unlock()
 	if err := p.files.Install(cert); err != nil {
 		return err
 	}

@@ -156,7 +156,7 @@ func (c *Certificates) renewOne(ctx context.Context, p *Pair, kind string, old p
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the master issued a certificate for another node or key")
 	}
 
-	if err := c.authorities.save(); err != nil {
+	if err := c.trustedCAs.save(); err != nil {
 		return err
 	}
 	return c.use(p, kind, cert, old, id)

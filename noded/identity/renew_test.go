@@ -179,7 +179,7 @@ func TestRenewWaitsForSavedAuthorities(t *testing.T) {
 	if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if c.authorities.set(both) == nil {
+	if c.trustedCAs.set(both) == nil {
 		t.Fatal("ca.pem was saved over a directory")
 	}
 	if _, err := c.renewDue(t.Context()); err == nil || !slices.Equal(digests(t, c), first) {

@@ -16,10 +16,10 @@ import (
 	"rolekey/pki"
 )
 
-// authorities holds the CA certificates that this node trusts, and saves them in ca.pem. They are taken
+// trustedCAs holds the CA certificates that this node trusts, and saves them in ca.pem. They are taken
 // from the roster, which the signed map authenticates. This is how trust passes from an old CA to its
 // successor.
-type authorities struct {
+type trustedCAs struct {
 	path string
 	held atomic.Pointer[pki.Roots]
 
@@ -27,7 +27,7 @@ type authorities struct {
 	saved []byte     // current content of the file, or nil if unknown
 }
 
-func (a *authorities) open(path string) error {
+func (a *trustedCAs) open(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("read CA: %w", err)
@@ -41,9 +41,9 @@ func (a *authorities) open(path string) error {
 	return nil
 }
 
-func (a *authorities) get() *pki.Roots { return a.held.Load() }
+func (a *trustedCAs) get() *pki.Roots { return a.held.Load() }
 
-func (a *authorities) digests() []cluster.Digest {
+func (a *trustedCAs) digests() []cluster.Digest {
 	var out []cluster.Digest
 	for _, c := range a.get().Certificates() {
 		out = append(out, pki.DigestOf(c))
@@ -53,7 +53,7 @@ func (a *authorities) digests() []cluster.Digest {
 
 // set replaces the trusted CAs with the given ones, and then saves them to disk. The new CAs are
 // trusted even if saving fails, for example on a full disk.
-func (a *authorities) set(next *pki.Roots) error {
+func (a *trustedCAs) set(next *pki.Roots) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.held.Store(next)
@@ -62,13 +62,13 @@ func (a *authorities) set(next *pki.Roots) error {
 
 // save makes sure that the trusted CA certificates are on disk. Call it before installing a
 // certificate: after a restart, this node must trust the issuer of its own certificates.
-func (a *authorities) save() error {
+func (a *trustedCAs) save() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.saveLocked()
 }
 
-func (a *authorities) saveLocked() error {
+func (a *trustedCAs) saveLocked() error {
 	text := a.get().Encode()
 	if bytes.Equal(text, a.saved) {
 		return nil
@@ -83,7 +83,7 @@ func (a *authorities) saveLocked() error {
 
 // follow replaces the trusted CAs with those listed in v's roster, provided that they belong to the
 // given cluster. If the roster lists none, as below feature level 3, nothing changes.
-func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, err error) {
+func (a *trustedCAs) follow(v *candmap.View, of cluster.UUID) (changed bool, err error) {
 	if !v.Complete() || v.Roster.Settings() == nil || len(v.Roster.Settings().CA) == 0 {
 		return false, nil
 	}
@@ -103,7 +103,7 @@ func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, er
 
 // decodeRoots is like RootsOf, but skips parsing and validation if ders are the currently trusted CA
 // certificates. That is the case for nearly every new map.
-func (a *authorities) decodeRoots(ders [][]byte) (*pki.Roots, error) {
+func (a *trustedCAs) decodeRoots(ders [][]byte) (*pki.Roots, error) {
 	held := a.get()
 	if slices.EqualFunc(held.Certificates(), ders, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
 		return held, nil

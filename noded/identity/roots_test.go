@@ -13,7 +13,7 @@ func TestOnlyOtherRootsAreDecoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var a authorities
+	var a trustedCAs
 	a.held.Store(held)
 	if got, err := a.decodeRoots([][]byte{first, second}); got != held {
 		t.Errorf("the trusted roots are decoded again; %v", err)

@@ -135,7 +135,7 @@ func (s *Sessions) auditEnd(l *login, v verdict) {
 		}
 
 		switch keys := l.listCertainKeys(); {
-		case v.cause == byDoubt:
+		case v.cause == byPossibleKey:
 			e.Before["possible_key"] = v.key
 			if v.person != "" {
 				e.Before["possible_person"] = v.person

@@ -46,7 +46,7 @@ func TestAwait(t *testing.T) {
 // under way, although a later one from the same address is undecided.
 func TestAwaitIgnoresLaterLogins(t *testing.T) {
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	earlier := tcp(t, candidateAt, d.Addr.String())
 	s.wants(t, "the earlier one", 1)
 	looks := 0

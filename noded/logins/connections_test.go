@@ -57,10 +57,10 @@ func TestG4OtherPort(t *testing.T) {
 		c.Forwards()
 	}
 	d.Close()
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	d.Addr = netip.AddrPortFrom(d.Addr.Addr(), 2022)
 	s.add(revocation{From: prefixes(lostAddr)})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if !lost.Dies() || !person.Alive() {
@@ -76,7 +76,7 @@ func TestG4LaterSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s, from := newSweeper(t, l), netip.MustParseAddr("127.66.0.1")
+	s, from := newCleaner(t, l), netip.MustParseAddr("127.66.0.1")
 	before := sshdtest.Pretend(t, l, "sshd: alice@pts/0", from)
 	// why-sleep: the kernel reports the start of a process in steps of 10 ms.
 	time.Sleep(20 * time.Millisecond)
@@ -84,7 +84,7 @@ func TestG4LaterSession(t *testing.T) {
 	s.RefusedFor(0)
 	time.Sleep(20 * time.Millisecond) // why-sleep: the same
 	after := sshdtest.Pretend(t, l, "sshd: alice@pts/1", from)
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	select {

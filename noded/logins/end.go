@@ -20,10 +20,10 @@ type cause string
 
 const (
 	byKey cause = "key" // the login used a revoked key
-	// byDoubt means that a revoked key appears in an auth file that may belong to the login. It applies
+	// byPossibleKey means that a revoked key appears in an auth file that may belong to the login. It applies
 	// only if sshd does not log to a journal.
-	byDoubt   cause = "doubtful"
-	byAddress cause = "address" // the login comes from the address of a node that lost its authorization
+	byPossibleKey cause = "doubtful"
+	byAddress     cause = "address" // the login comes from the address of a node that lost its authorization
 )
 
 // verdict is the decision to end a login, with the reason. The zero verdict leaves the login open.
@@ -38,11 +38,11 @@ type verdict struct {
 //
 // endRevoked returns the number of logins that need to be checked again: those that it has ended, those
 // that are still exiting, and those whose key sshd may be about to reveal.
-func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
+func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v snapshot) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
 
-	if len(v.logins) == 0 || (revoked.isEmpty() && !s.record.hasDoubts()) {
+	if len(v.logins) == 0 || (revoked.isEmpty() && !s.record.hasPossibleKeys()) {
 		return v.dying
 	}
 
@@ -60,7 +60,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		if why.cause != "" && !wait {
 			verdicts[l] = why
 		} else if revoked.mayHaveAdmitted(l) && s.isKeyUncertain(l) {
-			s.record.addDoubts(l.name(), s.nameKeys(revoked.listKeys(l.conn.Remote.Addr())))
+			s.record.addPossibleKeys(l.name(), s.nameKeys(revoked.listKeys(l.conn.Remote.Addr())))
 		}
 	}
 
@@ -82,7 +82,7 @@ func (s *Sessions) isKeyUncertain(l *login) bool {
 // suspendLogins sends SIGSTOP to the sshd processes of the logins that are about to be ended, and
 // returns a fresh process list. Without this, a process that sshd has forked since the snapshot v would
 // survive and keep the connection open, and no journal entry would identify that process.
-func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []system.Process {
+func (s *Sessions) suspendLogins(v snapshot, ending map[*login]verdict) []system.Process {
 	if len(ending) == 0 {
 		return v.list
 	}
@@ -93,7 +93,7 @@ func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []system.P
 		}
 	}
 
-	list, err := s.listProcesses(system.ForSweep)
+	list, err := s.listProcesses(system.ForCleanup)
 	if err != nil {
 		return v.list // use the old list; the next sweep reports the error
 	}
@@ -117,7 +117,7 @@ func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKe
 		maps.Copy(out.accepted, out.all)
 	}
 
-	for key, person := range s.record.findDoubts(l.name()) {
+	for key, person := range s.record.findPossibleKeys(l.name()) {
 		k, ok := now.findKey(key)
 		isAllowedAgain := ok && now.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
 		if !isAllowedAgain {
@@ -196,7 +196,7 @@ func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdic
 
 	for _, key := range l.id.keys {
 		if person, ok := revoked.accepted[key]; ok && !l.journaled {
-			return verdict{byDoubt, key, person}
+			return verdict{byPossibleKey, key, person}
 		}
 	}
 
@@ -236,8 +236,8 @@ func (l *login) isStillAccepted(now Access) bool {
 
 	return trusted && !slices.ContainsFunc(keys, func(key string) bool {
 		_, ofNode := (Access{Ours: now.Ours}).findKey(key)
-		isAcceptedByAuthority := !ofNode && slices.Contains(certified, key)
-		if isAcceptedByAuthority {
+		isAcceptedByUserCA := !ofNode && slices.Contains(certified, key)
+		if isAcceptedByUserCA {
 			return false
 		}
 		k, ok := now.findKey(key)
@@ -248,7 +248,7 @@ func (l *login) isStillAccepted(now Access) bool {
 // removeFiles deletes the ExposeAuthInfo files of the logins in ending. sshd normally deletes them, but
 // cannot when it is killed. A stale file could be attributed to other connections, and make their keys
 // uncertain.
-func removeFiles(v survey, ending map[*login]verdict) {
+func removeFiles(v snapshot, ending map[*login]verdict) {
 	needed := map[*authFile]bool{}
 	for _, l := range slices.Concat(v.logins, v.others) {
 		if _, ends := ending[l]; !ends {

@@ -32,7 +32,7 @@ func TestG4ProcessStartedAfterSurveyEnds(t *testing.T) {
 
 	l := &login{serves: []system.Process{system.Proc.Describe(system.ProcessID{PID: monitor.Process.Pid})}}
 	l.conn.Remote = netip.MustParseAddrPort("192.0.2.2:4000")
-	newSweeper(t, nil).endRevoked(t.Context(), revocation{From: prefixes("192.0.2.2")}, survey{logins: []*login{l}, list: l.serves})
+	newCleaner(t, nil).endRevoked(t.Context(), revocation{From: prefixes("192.0.2.2")}, snapshot{logins: []*login{l}, list: l.serves})
 	if _, err := io.ReadAll(out); err != nil {
 		t.Errorf("the new process still runs: %v", err)
 	}

@@ -28,7 +28,7 @@ func TestEndSparesGaneti(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // children must not inherit an ignored SIGHUP
 	defer signal.Stop(hangups)
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	s.proc, s.root = system.ProcDir(t.TempDir()), t.TempDir()
 	sshd, finishSSHD := startChild(t, 0)
 	shell, finishShell := startChild(t, sshd.PID)

@@ -29,7 +29,7 @@ func newOffice(t *testing.T, options string) *office {
 		t.Skip("SKIP: only root can keep the files of other tests out of sshd's /tmp")
 	}
 	o := &office{Server: sshdtest.Start(t, sshdtest.OwnAddress(), options, "alice", "bob", "carol"), t: t}
-	o.s = sweeperOf(t, o.Server)
+	o.s = cleanerOf(t, o.Server)
 	o.s.cfg.Record = filepath.Join(t.TempDir(), "logins.json")
 	o.restart()
 	return o
@@ -58,7 +58,7 @@ func (o *office) removeAlice() {
 	o.s.cfg.Admits = func(context.Context) Access { return Access{People: next} }
 	o.s.RevokePeople(o.people("alice", "bob", "carol"), next)
 	o.s.RefusedFor(0)
-	if err := o.s.Settle(o.t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(o.t.Context()); err != nil {
 		o.t.Fatal(err)
 	}
 	o.s.mu.Lock()
@@ -229,7 +229,7 @@ func TestG4DoubtAfterRefusal(t *testing.T) {
 	awaitTicks()
 	bob := o.login("bob")
 	o.killServer("alice") // by a line that Rolekey did not write
-	if err := o.s.Settle(t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expectOpen(t, bob)

@@ -192,7 +192,7 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	defer s.backlogRead()
 
 	asked := system.ReadMonotonic()
-	list, err := s.listProcesses(system.ForSweep)
+	list, err := s.listProcesses(system.ForCleanup)
 	var pids []int
 	for _, p := range list {
 		if p.ServesConnection() {
@@ -251,7 +251,7 @@ func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
 	}
 
 	task.Poke(s.loggedIn)
-	if s.record.hasDoubts() {
+	if s.record.hasPossibleKeys() {
 		s.Wake()
 	}
 	if e.Monotonic > s.findAuditStart() {

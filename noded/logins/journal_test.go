@@ -77,7 +77,7 @@ func (o *office) revokeAlice() {
 	o.t.Helper()
 	o.s.RevokePeople(o.people("alice"), nil)
 	o.s.RefusedFor(0)
-	if err := o.s.Settle(o.t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(o.t.Context()); err != nil {
 		o.t.Fatal(err)
 	}
 }
@@ -145,7 +145,7 @@ func TestG4CertificateFromRevokedAddress(t *testing.T) {
 		l := &login{logged: &system.Login{Key: key, Certified: true}}
 		l.conn.Remote, l.id = netip.MustParseAddrPort("192.0.2.2:4000"), l.deriveIdentity()
 		l.serves = []system.Process{{}}
-		newSweeper(t, nil).recordLogin(l)
+		newCleaner(t, nil).recordLogin(l)
 		if got := r.judgeLogin(l, revokedKeys{all: owners{"revoked": ""}}, now); got.cause != want {
 			t.Errorf("%s: %+v", key, got)
 		}
@@ -184,7 +184,7 @@ func TestG4JournalSparesTunnel(t *testing.T) {
 	bob, other := o.login("bob"), o.login("alice")
 	o.startWithJournal(o.newEntry(bob, "bob"), o.newEntry(other, "alice"))
 	o.s.add(revocation{From: prefixes(officeAddr)})
-	if err := o.s.Settle(t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expectEnded(t, other)
@@ -192,7 +192,7 @@ func TestG4JournalSparesTunnel(t *testing.T) {
 
 	o.startWithJournal() // it has been vacuumed
 	o.s.add(revocation{From: prefixes(officeAddr)})
-	if err := o.s.Settle(t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expectOpen(t, bob)
@@ -237,17 +237,17 @@ func TestKnownLoginsCauseNoFrequentSweeps(t *testing.T) {
 	session := system.Process{ProcessID: system.ProcessID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
 	known := []*login{{serves: []system.Process{session}}}
 	for name, c := range map[string]struct {
-		survey
+		snapshot
 		want time.Duration
 	}{
-		"known":           {survey{logins: known}, sweepPause},
-		"unknown":         {survey{}, personPause},
-		"several methods": {survey{logins: known, sshd: SSHD{SeveralMethods: true}}, personPause},
+		"known":           {snapshot{logins: known}, cleanupPause},
+		"unknown":         {snapshot{}, personPause},
+		"several methods": {snapshot{logins: known, sshd: SSHD{SeveralMethods: true}}, personPause},
 	} {
-		s := newSweeper(t, nil)
+		s := newCleaner(t, nil)
 		s.pending = revocation{Keys: []string{"AAAA"}, people: true, refused: time.Minute}
 		c.list, c.taken = []system.Process{session}, time.Hour
-		if s.selectServing(c.survey); s.choosePause() != c.want {
+		if s.selectServing(c.snapshot); s.choosePause() != c.want {
 			t.Errorf("%s: the next sweep is in %s, want %s", name, s.choosePause(), c.want)
 		}
 	}

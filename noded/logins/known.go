@@ -87,7 +87,7 @@ func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
 		s.cfg.RefreshSSHD(ctx)
 	}
 
-	v, err := s.endAndSurvey(ctx)
+	v, err := s.endAndScan(ctx)
 	if err != nil {
 		return true
 	}

@@ -76,7 +76,7 @@ type leftovers struct {
 // listLeftovers returns the SSH sessions that still have processes although their connection has
 // closed. A session is listed once for each of its keys, and once with an empty key if it may have used
 // an unknown key. If the argument open is true, sessions that are still connected are included.
-func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
+func (s *Sessions) listLeftovers(ctx context.Context, v snapshot, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
 		out.unchecked = []fault.Unchecked{{Kind: fault.UncheckedProcesses, Reason: "systemd does not run", Lasting: fault.SiteNoSystemd}}
 	}
@@ -105,7 +105,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 }
 
 // isOpen reports whether a session may still have its connection.
-func (v survey) isOpen(one system.Session) bool {
+func (v snapshot) isOpen(one system.Session) bool {
 	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || (one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
 		return l.conn.Remote == one.From && l.findStartTime() <= one.Began+system.MeasureSuspension()
 	}))
@@ -114,7 +114,7 @@ func (v survey) isOpen(one system.Session) bool {
 // mayServeOpenLogin reports whether p is an sshd process that serves one of v.logins, or serves a
 // connection newer than the snapshot v. Being an sshd process is not enough, because such a process
 // briefly outlives its connection.
-func (v survey) mayServeOpenLogin(p system.Process) bool {
+func (v snapshot) mayServeOpenLogin(p system.Process) bool {
 	return p.ServesConnection() && (p.Began >= v.taken || slices.ContainsFunc(v.logins, func(l *login) bool { return l.isServedBy(p.PID) }))
 }
 
@@ -139,7 +139,7 @@ func (s *Sessions) listSessions(ctx context.Context, uid int) ([]system.Session,
 }
 
 // forgetEndedSessions drops the logins from the record whose connection and session have ended.
-func (s *Sessions) forgetEndedSessions(v survey, sessions []system.Session) {
+func (s *Sessions) forgetEndedSessions(v snapshot, sessions []system.Session) {
 	isOpen := map[string]bool{}
 	for _, l := range v.logins {
 		isOpen[l.name()] = true
@@ -152,7 +152,7 @@ func (s *Sessions) forgetEndedSessions(v survey, sessions []system.Session) {
 // identifySessions converts sessions into report items, each with a key that opened the session, or
 // with no key if that is unknown. It takes the keys from the stored record of logins, or else from the
 // journal.
-func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []system.Session) (list []rpc.Leftover, err error) {
+func (s *Sessions) identifySessions(ctx context.Context, v snapshot, sessions []system.Session) (list []rpc.Leftover, err error) {
 	s.identifying.Lock()
 	defer s.identifying.Unlock()
 	defer s.record.save()
@@ -237,7 +237,7 @@ func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversReque
 	ctx = system.WithLook(ctx, system.BeginFull())
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
 
-	v, err := s.surveyOpen(ctx)
+	v, err := s.scanOpen(ctx)
 	if err != nil {
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out

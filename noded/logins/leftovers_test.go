@@ -63,7 +63,7 @@ func (f *fakeLogind) KillSessions(_ context.Context, ids []string) error {
 
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"colleague", "open", "plain", "stubborn", "stuck", "unknown"}}
+		s, logind := newCleaner(t, nil), &fakeLogind{ids: []string{"colleague", "open", "plain", "stubborn", "stuck", "unknown"}}
 		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), logind
 		expect := func(what string, list []rpc.Leftover, want ...string) {
 			if !slices.EqualFunc(list, want, func(l rpc.Leftover, id string) bool { return l.Session == id && len(l.Processes) == 1 }) {
@@ -89,7 +89,7 @@ func TestLeftovers(t *testing.T) {
 // TestG4LeftoversInDoubt: nothing is killed for its environment, and no failure hides a session.
 func TestG4LeftoversInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: system.ErrHidden}
+		s, logind := newCleaner(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: system.ErrHidden}
 		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), logind
 		s.KillLeftovers(t.Context(), rpc.KillLeftoversRequest{Keys: []string{"alice"}})
 		if r := s.Report(t.Context()); len(r.Leftovers) != 1 || len(r.Unknown) != 1 || len(r.Problems) != 1 || len(r.Unchecked) != 1 {
@@ -101,7 +101,7 @@ func TestG4LeftoversInDoubt(t *testing.T) {
 // TestReportAwaitsEndedSession, and no colleague's.
 func TestReportAwaitsEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := newSweeper(t, nil), time.Now()
+		s, began := newCleaner(t, nil), time.Now()
 		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
 		s.hangups.add("rsync", netip.AddrPort{})
 		if left := s.Report(t.Context()).Leftovers; len(left) != 1 || time.Since(began) >= hangupWait {
@@ -113,7 +113,7 @@ func TestReportAwaitsEndedSession(t *testing.T) {
 // TestG4RecordKnowsOfSeveralMethods: the login follows a change of sshd's configuration at once.
 func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, known := newSweeper(t, nil), SSHD{}
+		s, known := newCleaner(t, nil), SSHD{}
 		s.proc, s.cfg.Logind = system.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
 		s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }
 		s.cfg.RefreshSSHD = func(context.Context) { known.SeveralMethods = true }
@@ -126,7 +126,7 @@ func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 }
 
 func TestConnectionIsCountedOnce(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	conn := system.Connection{Remote: netip.MustParseAddrPort("192.0.2.1:4000")}
 	s.countEnded("alice", conn)
 	if s.countEnded("alice", conn); s.endedByKey["alice"] != 1 {
@@ -135,7 +135,7 @@ func TestConnectionIsCountedOnce(t *testing.T) {
 }
 
 func TestNewUnknownConnectionIsLookedAtAgain(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	s.cfg.Journal = &system.Systemd{}
 	known, unknown := rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7, Key: "bob"}}}, rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 8}}}
 	if got := []bool{s.noteUnknown(known), s.noteUnknown(unknown), s.noteUnknown(unknown)}; !slices.Equal(got, []bool{false, true, false}) {

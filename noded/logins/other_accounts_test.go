@@ -64,7 +64,7 @@ func TestG4OtherAccounts(t *testing.T) {
 }
 
 func TestG4OtherAccountsCannotBeListed(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	s.cfg.SSHD = func(context.Context) (SSHD, error) { return SSHD{}, errors.New("no answer") }
 	if got := s.ListOtherAccounts(t.Context()); !slices.Equal(got, []rpc.AccountKey{{}}) {
 		t.Errorf("got %+v, want one empty item", got)

@@ -49,7 +49,7 @@ func TestEndedByAddressIsCounted(t *testing.T) {
 	node := []sshkeys.Authorized{{Node: id, Keys: []cluster.SSHKey{o.Public("bob")}, From: prefixes(officeAddr)}}
 
 	o.s.Revoke(node, nil)
-	if err := o.s.Settle(t.Context()); err != nil {
+	if err := o.s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	expectEnded(t, old)

@@ -94,7 +94,7 @@ func (s *Sessions) choosePause() time.Duration {
 	if r := s.pending; r.people && (r.refused == 0 || s.oldest <= r.refused) {
 		return personPause
 	}
-	return sweepPause
+	return cleanupPause
 }
 
 // noteOldest records a lower bound for the start times of the SSH connections that may have used a
@@ -105,10 +105,10 @@ func (s *Sessions) noteOldest(began time.Duration) {
 	s.oldest = began
 }
 
-// recordSweep records that a sweep has found the given number of revoked logins. It clears the pending
-// revocation once sshd refuses the revoked keys and two consecutive sweeps, at least sweepPause apart,
+// recordCleanup records that a sweep has found the given number of revoked logins. It clears the pending
+// revocation once sshd refuses the revoked keys and two consecutive sweeps, at least cleanupPause apart,
 // have found none.
-func (s *Sessions) recordSweep(found int) {
+func (s *Sessions) recordCleanup(found int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -116,7 +116,7 @@ func (s *Sessions) recordSweep(found int) {
 	case found > 0:
 		s.clean = 0
 		return
-	case s.clean > 0 && time.Since(s.last) < sweepPause:
+	case s.clean > 0 && time.Since(s.last) < cleanupPause:
 		return
 	}
 

@@ -68,7 +68,7 @@ func TestG4LostByPeople(t *testing.T) {
 // TestG4PersonForgiven: what is given back before the sessions have ended is not ended, and
 // what is confirmed stays revoked.
 func TestG4PersonForgiven(t *testing.T) {
-	s, one := newSweeper(t, nil), prefixes("192.0.2.1")
+	s, one := newCleaner(t, nil), prefixes("192.0.2.1")
 	s.RevokePeople([]sshkeys.Person{person("a", nil, 1), person("b", nil, 2)}, []sshkeys.Person{person("a", one, 1)})
 	s.RevokePeople(nil, []sshkeys.Person{person("a", one, 1)})
 	if len(s.pending.Keys) != 1 || len(s.pending.Limits) != 1 {
@@ -119,11 +119,11 @@ func TestG4RealPeople(t *testing.T) {
 				}
 				return list
 			}
-			s, next := sweeperOf(t, d), all(prefixes(otherAddr), "bob", "carol")
+			s, next := cleanerOf(t, d), all(prefixes(otherAddr), "bob", "carol")
 			s.cfg.Admits = func(context.Context) Access { return Access{People: next} }
 			s.RevokePeople(all(nil, "alice", "bob", "carol"), next)
 			s.add(revocation{From: prefixes(lostAddr)})
-			if err := s.Settle(t.Context()); err != nil {
+			if err := s.EndAllRevoked(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			switch {
@@ -165,7 +165,7 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 				logins <- one
 			}()
 			<-held.asked
-			s, sweeps := sweeperOf(t, d), 0
+			s, cleanups := cleanerOf(t, d), 0
 			at := s.cfg.SSHD
 			s.cfg.SSHD = func(ctx context.Context) (SSHD, error) {
 				out, err := at(ctx)
@@ -176,13 +176,13 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 				return Access{People: []sshkeys.Person{{Name: "carol", Keys: []cluster.SSHKey{d.Public("carol")}}}}
 			}
 			s.cfg.Step = func(string) error {
-				if sweeps++; sweeps == 3 && !c.idle { // two have seen it
+				if cleanups++; cleanups == 3 && !c.idle { // two have seen it
 					sign()
 				}
 				return nil
 			}
 			s.add(revocation{From: prefixes(lostAddr), Keys: []string{keyText(d.Public("lost"))}})
-			if err := s.Settle(t.Context()); err != nil {
+			if err := s.EndAllRevoked(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			sign()

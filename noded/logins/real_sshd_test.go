@@ -93,10 +93,10 @@ func TestG4RealSessions(t *testing.T) {
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), asks[!c.hides], "lost", "admin", "peer", "shared", "gone")
 			one := d.LoginUnpaused(c.from, c.key)
 			c.does(one)
-			s := sweeperOf(t, d)
+			s := cleanerOf(t, d)
 			s.cfg.Admits = func(context.Context) Access { return admits(d) }
 			s.add(revocation{From: prefixes(lostAddr), Keys: []string{keyText(d.Public("lost"))}})
-			if err := s.Settle(t.Context()); err != nil {
+			if err := s.EndAllRevoked(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			switch {
@@ -143,10 +143,10 @@ func TestG4BorrowedStatement(t *testing.T) {
 	file := admin.Runs("echo $SSH_USER_AUTH; exec cat")
 	thief := d.Login(lostAddr, "gone")
 	thief.Runs("SSH_USER_AUTH=" + file + " exec sh -c '" + wait + "'")
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	s.cfg.Admits = func(context.Context) Access { return Access{Foreign: []cluster.SSHKey{d.Public("admin")}} }
 	s.add(revocation{From: prefixes(lostAddr)})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if !thief.Dies() || !admin.Alive() {
@@ -165,9 +165,9 @@ func TestG4LoginUnderWay(t *testing.T) {
 		ended <- err
 	}()
 	<-held.asked // sshd has said that it would take the key
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	s.add(revocation{From: prefixes(lostAddr), Keys: []string{keyText(d.Public("lost"))}})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	close(held.signs)
@@ -182,9 +182,9 @@ func TestG4RealIPv4Mapped(t *testing.T) {
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "ExposeAuthInfo yes", "lost")
 	d.Addr = netip.AddrPortFrom(d.Addr.Addr(), d.Inetd())
 	one := d.Login(lostAddr, "lost") // without a channel only the address is known
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	s.add(revocation{From: prefixes(lostAddr)})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if !one.Dies() {
@@ -245,9 +245,9 @@ func TestG4ControlMaster(t *testing.T) {
 		}
 		channels = append(channels, cmd)
 	}
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	s.add(revocation{From: prefixes(lostAddr)})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, cmd := range channels {

@@ -29,43 +29,43 @@ type record struct {
 	writeBegan time.Time
 }
 
-// addDoubts records that the named connection may have used one of the given revoked keys.
-func (r *record) addDoubts(connection string, keys owners) {
+// addPossibleKeys records that the named connection may have used one of the given revoked keys.
+func (r *record) addPossibleKeys(connection string, keys owners) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := owners{}
-	maps.Copy(all, r.data.Doubts[connection])
+	maps.Copy(all, r.data.PossibleKeys[connection])
 	maps.Copy(all, keys)
-	if !maps.Equal(all, r.data.Doubts[connection]) {
-		r.data.Doubts[connection] = all
+	if !maps.Equal(all, r.data.PossibleKeys[connection]) {
+		r.data.PossibleKeys[connection] = all
 		r.unsaved = true
 	}
 }
 
-// findDoubts returns a copy of the revoked keys that the named connection may have used.
-func (r *record) findDoubts(connection string) owners {
+// findPossibleKeys returns a copy of the revoked keys that the named connection may have used.
+func (r *record) findPossibleKeys(connection string) owners {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.data.Doubts[connection])
+	return maps.Clone(r.data.PossibleKeys[connection])
 }
 
-// keepDoubts forgets which revoked keys a connection may have used (see addDoubts), once the connection
+// keepPossibleKeys forgets which revoked keys a connection may have used (see addPossibleKeys), once the connection
 // has closed. The parameter open holds the names of the connections that are still open.
-func (r *record) keepDoubts(open map[string]bool) {
+func (r *record) keepPossibleKeys(open map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name := range r.data.Doubts {
+	for name := range r.data.PossibleKeys {
 		if !open[name] {
-			delete(r.data.Doubts, name)
+			delete(r.data.PossibleKeys, name)
 			r.unsaved = true
 		}
 	}
 }
 
-func (r *record) hasDoubts() bool {
+func (r *record) hasPossibleKeys() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.data.Doubts) > 0
+	return len(r.data.PossibleKeys) > 0
 }
 
 // beginAudit makes the auditing of logins start at the given time, so that older logins are not copied

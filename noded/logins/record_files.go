@@ -37,9 +37,9 @@ type recordFile struct {
 	// Audited is the time of the last login that was written to the audit log, on CLOCK_MONOTONIC.
 	Audited time.Duration `json:"audited_ns,omitempty"`
 
-	// Doubts maps the name of each unidentified connection to the keys that were revoked while it was
+	// PossibleKeys maps the name of each unidentified connection to the keys that were revoked while it was
 	// open. The connection is ended if it turns out to have used one of them.
-	Doubts map[string]owners `json:"doubts,omitempty"`
+	PossibleKeys map[string]owners `json:"doubts,omitempty"`
 
 	// Logins records how each login authenticated, keyed by the name of its connection or session.
 	Logins map[string]knownLogin `json:"logins,omitempty"`
@@ -50,7 +50,7 @@ func (k knownLogin) hasDetails() bool { return k.Logged || k.Certified != "" || 
 func (r *record) locateDetails() string { return strings.TrimSuffix(r.path, ".json") + "-details.json" }
 
 func (r *record) load() {
-	r.data = recordFile{Format: recordFormat, Boot: system.ReadBootID(), Doubts: map[string]owners{}, Logins: map[string]knownLogin{}}
+	r.data = recordFile{Format: recordFormat, Boot: system.ReadBootID(), PossibleKeys: map[string]owners{}, Logins: map[string]knownLogin{}}
 	if r.path == "" {
 		return
 	}
@@ -59,7 +59,7 @@ func (r *record) load() {
 	r.found = found
 	if stored.Boot == r.data.Boot {
 		r.data.Audited = stored.Audited
-		maps.Copy(r.data.Doubts, stored.Doubts)
+		maps.Copy(r.data.PossibleKeys, stored.PossibleKeys)
 		maps.Copy(r.data.Logins, stored.Logins)
 	}
 
@@ -140,7 +140,7 @@ func (r *record) writeChanges() {
 
 	for err := error(nil); r.unsaved && err == nil; {
 		data := r.data
-		data.Doubts = maps.Clone(data.Doubts)
+		data.PossibleKeys = maps.Clone(data.PossibleKeys)
 		data.Logins = maps.Clone(data.Logins)
 		r.unsaved = false
 

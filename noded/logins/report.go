@@ -84,7 +84,7 @@ func (s *Sessions) countEnded(key string, conn system.Connection) {
 
 func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.LoginsReport {
 	out := rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Boot: s.record.data.Boot}
-	v, err := s.surveyDecided(ctx, deadline)
+	v, err := s.scanDecided(ctx, deadline)
 	if err != nil {
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out
@@ -122,23 +122,23 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 	return out
 }
 
-// surveyOpen ends the revoked logins, waits up to logoutWait for their processes to exit, and returns a
+// scanOpen ends the revoked logins, waits up to logoutWait for their processes to exit, and returns a
 // snapshot of the remaining logins.
-func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
+func (s *Sessions) scanOpen(ctx context.Context) (snapshot, error) {
 	limit, cancel := slack.WithTimeout(ctx, logoutWait)
 	defer cancel()
 	for {
-		v, err := s.endAndSurvey(ctx)
-		if err != nil || v.dying == 0 || task.Pause(limit, sweepRetry, nil) != nil {
+		v, err := s.endAndScan(ctx)
+		if err != nil || v.dying == 0 || task.Pause(limit, cleanupRetry, nil) != nil {
 			return v, err
 		}
 	}
 }
 
-func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
-	s.sweeping.Lock()
-	defer s.sweeping.Unlock()
-	v, err := s.takeSurvey(ctx, system.FindLook(ctx))
+func (s *Sessions) endAndScan(ctx context.Context) (snapshot, error) {
+	s.cleanupLock.Lock()
+	defer s.cleanupLock.Unlock()
+	v, err := s.takeSnapshot(ctx, system.FindLook(ctx))
 	if err == nil {
 		s.endRevoked(ctx, s.copyPending(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)

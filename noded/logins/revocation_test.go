@@ -101,7 +101,7 @@ func TestG4UnauthorizedKeys(t *testing.T) {
 
 // TestG4KeyForgiven: the sessions of a key that is authorized again stay.
 func TestG4KeyForgiven(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	old, next := nodes(map[int][]int{1: {1}, 2: {2}}), nodes(map[int][]int{1: {1}})
 	if !s.Revoke(old, next) || len(s.pending.Keys) != 1 {
 		t.Errorf("pending %v", s.pending)

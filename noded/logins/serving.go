@@ -44,7 +44,7 @@ func (s *Sessions) listProcesses(look system.Look) ([]system.Process, error) {
 // selectServing returns the sshd processes in v.list that serve the managed account and still need to
 // be examined. It skips those that are known to belong to another node or to one of v.logins. It also
 // updates s.others and s.oldest.
-func (s *Sessions) selectServing(v survey) (list []system.Process) {
+func (s *Sessions) selectServing(v snapshot) (list []system.Process) {
 	oldest := v.taken
 	others := map[system.ProcessID]bool{}
 	known := indexByPID(v.logins)
@@ -89,7 +89,7 @@ func indexByPID(logins []*login) map[int]*login {
 // same sshd processes still serve the login.
 func (s *Sessions) recallLogins(list []system.Process) (recalled []*login) {
 	revoked := s.copyPending()
-	known := indexByPID(s.surveyed)
+	known := indexByPID(s.scanned)
 	serving := map[*login][]system.Process{}
 	for _, p := range list {
 		if l := cmp.Or(known[p.PID], known[p.Parent]); l != nil && p.BelongsToSSHD() {
@@ -97,9 +97,9 @@ func (s *Sessions) recallLogins(list []system.Process) (recalled []*login) {
 		}
 	}
 
-	for _, l := range s.surveyed {
+	for _, l := range s.scanned {
 		from := l.conn.Remote.Addr()
-		isSettled := l.known.Logged && l.isAuthenticated() && len(s.record.findDoubts(l.name())) == 0
+		isSettled := l.known.Logged && l.isAuthenticated() && len(s.record.findPossibleKeys(l.name())) == 0
 		hasKey := func(key string) bool { return slices.Contains(l.listCertainKeys(), key) }
 		if isSettled && slices.Equal(serving[l], l.serves) && !revoked.hasAddress(from) && !slices.ContainsFunc(revoked.listKeys(from), hasKey) {
 			again := &login{conn: l.conn, serves: l.serves}

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	sweepPause  = time.Second            // interval between sweeps that find no revoked login
-	personPause = 100 * time.Millisecond // replaces sweepPause while a revoked person may be logging in
-	sweepRetry  = 10 * time.Millisecond  // delay after a sweep that found revoked logins
-	settleLimit = 2 * time.Second        // timeout for Settle, which delays a new map's acknowledgement
-	fileRetry   = 25 * time.Second       // delay before retrying a failed update of Config.File
+	cleanupPause    = time.Second            // interval between sweeps that find no revoked login
+	personPause     = 100 * time.Millisecond // replaces cleanupPause while a revoked person may be logging in
+	cleanupRetry    = 10 * time.Millisecond  // delay after a sweep that found revoked logins
+	endRevokedLimit = 2 * time.Second        // timeout for Settle, which delays a new map's acknowledgement
+	fileRetry       = 25 * time.Second       // delay before retrying a failed update of Config.File
 )
 
 // SSHD describes the managed account, whose logins are tracked, and the relevant settings of sshd.
@@ -66,7 +66,7 @@ type Config struct {
 	// running then cannot be listed. It is set only if the node has the machine to itself.
 	NoSystemd bool
 
-	settleLimit time.Duration // if nonzero, overrides the constant settleLimit, for tests on busy machines
+	endRevokedLimit time.Duration // if nonzero, overrides the constant endRevokedLimit, for tests on busy machines
 
 	// RefreshSSHD rereads the configuration of every sshd, so that the SSHD function returns current
 	// values. It may be nil.
@@ -101,11 +101,11 @@ type Sessions struct {
 	// authentication method. Logins that began earlier are assumed to have used only one.
 	oneMethodUntil atomic.Int64
 
-	sweeping sync.Mutex
-	others   map[system.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
-	surveyed []*login                  // logins found by the latest takeSurvey; guarded by sweeping
-	ended    map[string]bool           // names of the sshd processes that were killed; guarded by sweeping
-	hangups  hangups                   // recently ended logins; guarded by sweeping
+	cleanupLock sync.Mutex
+	others      map[system.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
+	scanned     []*login                  // logins found by the latest takeSnapshot; guarded by sweeping
+	ended       map[string]bool           // names of the sshd processes that were killed; guarded by sweeping
+	hangups     hangups                   // recently ended logins; guarded by sweeping
 
 	record      record
 	keyLogins   *keylogins.Queue // nil if there is no journal
@@ -177,30 +177,30 @@ func newSessions(cfg Config) *Sessions {
 // Wake prompts Run to search for revoked logins at once if a revocation is pending.
 func (s *Sessions) Wake() { task.Poke(s.wake) }
 
-// Settle repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
+// EndAllRevoked repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
 // Settle before acknowledging a new map. Settle saves the pending revocation to disk only on failure.
 // Run makes the remaining passes, in this process or after a restart.
-func (s *Sessions) Settle(ctx context.Context) error {
+func (s *Sessions) EndAllRevoked(ctx context.Context) error {
 	if s.isDone() {
 		return nil
 	}
 	defer s.Wake()
-	err := s.sweepUntilClean(ctx)
+	err := s.cleanUpUntilDone(ctx)
 	if err != nil {
 		err = errors.Join(err, s.save())
 	}
 	return err
 }
 
-func (s *Sessions) sweepUntilClean(ctx context.Context) error {
-	ctx, cancel := slack.WithTimeout(ctx, cmp.Or(s.cfg.settleLimit, settleLimit))
+func (s *Sessions) cleanUpUntilDone(ctx context.Context) error {
+	ctx, cancel := slack.WithTimeout(ctx, cmp.Or(s.cfg.endRevokedLimit, endRevokedLimit))
 	defer cancel()
 	for {
-		found, err := s.sweep(ctx)
+		found, err := s.cleanUp(ctx)
 		if found == 0 || err != nil {
 			return err
 		}
-		if err := task.Pause(ctx, sweepRetry, nil); err != nil {
+		if err := task.Pause(ctx, cleanupRetry, nil); err != nil {
 			return fmt.Errorf("%d revoked SSH sessions still run", found)
 		}
 	}
@@ -210,10 +210,10 @@ func (s *Sessions) sweepUntilClean(ctx context.Context) error {
 // revocation is pending, and reads new logins from the journal if there is one.
 func (s *Sessions) Run(ctx context.Context) error {
 	if s.cfg.Journal == nil {
-		return s.repeatSweeps(ctx)
+		return s.repeatCleanups(ctx)
 	}
 	g := task.New(ctx)
-	g.Go("sweeps", s.repeatSweeps)
+	g.Go("sweeps", s.repeatCleanups)
 	g.Go("journal", s.followJournal)
 	g.Go("key logins", s.keyLogins.Run)
 	g.Go("records", s.recordLogins)
@@ -221,23 +221,23 @@ func (s *Sessions) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-func (s *Sessions) repeatSweeps(ctx context.Context) error {
-	_, _ = s.listProcesses(system.ForSweep) // warm the process cache, so that the first sweep is fast
+func (s *Sessions) repeatCleanups(ctx context.Context) error {
+	_, _ = s.listProcesses(system.ForCleanup) // warm the process cache, so that the first sweep is fast
 	for {
-		if err := task.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
+		if err := task.Pause(ctx, s.cleanUpIfDue(ctx), s.wake); err != nil {
 			return err
 		}
 	}
 }
 
-// sweepIfDue searches for revoked logins and ends them if the next pass is due. It returns how long to
+// cleanUpIfDue searches for revoked logins and ends them if the next pass is due. It returns how long to
 // wait before calling it again.
-func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
+func (s *Sessions) cleanUpIfDue(ctx context.Context) time.Duration {
 	if wait := s.computeNextPause(); wait > 0 {
 		return wait
 	}
 
-	found, err := s.sweep(ctx)
+	found, err := s.cleanUp(ctx)
 	switch {
 	case err != nil:
 		if ctx.Err() == nil {
@@ -247,7 +247,7 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 			return fileRetry
 		}
 	case found > 0:
-		return sweepRetry
+		return cleanupRetry
 	case s.isDone():
 		if err := s.save(); err != nil {
 			s.cfg.Log.Warn("the revoked SSH sessions have ended, but the file that lists them cannot be removed",
@@ -265,20 +265,20 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 	return s.choosePause()
 }
 
-// sweep ends the logins that are revoked, and returns how many it found.
-func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
-	s.sweeping.Lock()
-	defer s.sweeping.Unlock()
+// cleanUp ends the logins that are revoked, and returns how many it found.
+func (s *Sessions) cleanUp(ctx context.Context) (found int, err error) {
+	s.cleanupLock.Lock()
+	defer s.cleanupLock.Unlock()
 
 	revoked := s.copyPending()
-	if revoked.isEmpty() && !s.record.hasDoubts() {
+	if revoked.isEmpty() && !s.record.hasPossibleKeys() {
 		return 0, nil
 	}
 
 	if err := s.cfg.Step("sweep"); err != nil {
 		return 0, err
 	}
-	v, err := s.takeSurvey(ctx, system.ForSweep)
+	v, err := s.takeSnapshot(ctx, system.ForCleanup)
 	if err != nil {
 		return 0, err
 	}
@@ -288,7 +288,7 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	// when the sweep began. Otherwise somebody may have logged in with such a key after the sweep
 	// listed the logins.
 	if revoked.refused != 0 && revoked.refused == s.copyPending().refused {
-		s.recordSweep(found)
+		s.recordCleanup(found)
 	}
 	return found, nil
 }

@@ -23,8 +23,8 @@ import (
 	"rolekey/tests/harness/waittest"
 )
 
-// newSweeper returns Sessions for the port of l, or for port 22.
-func newSweeper(t *testing.T, l net.Listener) *Sessions {
+// newCleaner returns Sessions for the port of l, or for port 22.
+func newCleaner(t *testing.T, l net.Listener) *Sessions {
 	port := uint16(22)
 	if l != nil {
 		port = l.Addr().(*net.TCPAddr).AddrPort().Port()
@@ -32,7 +32,7 @@ func newSweeper(t *testing.T, l net.Listener) *Sessions {
 	return New(Config{
 		SSHD: func(context.Context) (SSHD, error) { return SSHD{Account: "alice", UID: os.Getuid(), Port: port}, nil },
 		File: filepath.Join(t.TempDir(), "sweep.json"), Step: func(string) error { return nil }, Log: zap.NewNop(),
-		Admits: func(context.Context) Access { return Access{} }, settleLimit: patience,
+		Admits: func(context.Context) Access { return Access{} }, endRevokedLimit: patience,
 	})
 }
 
@@ -55,9 +55,9 @@ func TestG4SessionsEnd(t *testing.T) {
 		sshdtest.Pretend(t, l, "sshd: alice [listener] 0 of 10", revoked),
 		sshdtest.Pretend(t, l, "rsync: alice@pts/0", revoked),
 	}
-	s := newSweeper(t, l)
+	s := newCleaner(t, l)
 	s.add(revocation{From: []netip.Prefix{ended[0].From}})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range ended {
@@ -109,9 +109,9 @@ func TestG4SessionsInOtherNamespace(t *testing.T) {
 	if err := <-made; err != nil {
 		t.Skip("SKIP: no network namespace here:", err)
 	}
-	s := newSweeper(t, l)
+	s := newCleaner(t, l)
 	s.add(revocation{From: []netip.Prefix{ended.From}})
-	if err := s.Settle(t.Context()); err != nil {
+	if err := s.EndAllRevoked(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -160,10 +160,10 @@ func TestSessionsOfOtherAddress(t *testing.T) {
 	}
 	defer l.Close()
 	other := sshdtest.Pretend(t, l, "sshd: alice@pts/0", netip.MustParseAddr("127.66.0.1"))
-	s := newSweeper(t, l)
+	s := newCleaner(t, l)
 	s.cfg.Local = []netip.Addr{netip.MustParseAddr("127.0.0.9")}
 	s.add(revocation{From: []netip.Prefix{other.From}})
-	if n, err := s.sweep(t.Context()); n != 0 || err != nil {
+	if n, err := s.cleanUp(t.Context()); n != 0 || err != nil {
 		t.Errorf("found %d, %v", n, err)
 	}
 }
@@ -173,17 +173,17 @@ func TestSessionsOfOtherAddress(t *testing.T) {
 func TestSweepsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSessions(Config{})
-		again := func() { time.Sleep(sweepPause); s.recordSweep(0) }
+		again := func() { time.Sleep(cleanupPause); s.recordCleanup(0) }
 		twice := revocation{From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.1/32")}}
 		if !s.add(twice) || s.add(twice) || len(s.pending.From) != 1 {
 			t.Errorf("pending %v", s.pending)
 		}
 		s.RefusedFor(0)
-		s.recordSweep(0)
-		if s.recordSweep(0); s.isDone() {
+		s.recordCleanup(0)
+		if s.recordCleanup(0); s.isDone() {
 			t.Error("two sweeps at once are enough")
 		}
-		s.recordSweep(1)
+		s.recordCleanup(1)
 		if again(); s.isDone() {
 			t.Error("two sweeps that are not in a row are enough")
 		}
@@ -205,25 +205,25 @@ func TestSweepsEnd(t *testing.T) {
 func TestSweepFile(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newSweeper(t, nil)
+		s := newCleaner(t, nil)
 		s.proc = system.ProcDir(t.TempDir())
 		found := errors.New("crash")
 		s.cfg.Step = func(string) error { return found }
 		want := revocation{From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}, Keys: []string{"AAAA"}}
 		s.add(want)
-		if err := s.Settle(t.Context()); !errors.Is(err, found) {
+		if err := s.EndAllRevoked(t.Context()); !errors.Is(err, found) {
 			t.Fatal(err)
 		}
-		next := newSweeper(t, nil)
+		next := newCleaner(t, nil)
 		next.proc, next.cfg.File = s.proc, s.cfg.File
 		next.load()
 		if !next.pending.equal(want) {
 			t.Fatalf("after a crash: %v", next.pending)
 		}
-		sweeps := 0
+		cleanups := 0
 		next.cfg.Step = func(string) error {
-			if sweeps++; !atomicfile.Exists(s.cfg.File) {
-				t.Errorf("before sweep %d the file is gone", sweeps)
+			if cleanups++; !atomicfile.Exists(s.cfg.File) {
+				t.Errorf("before sweep %d the file is gone", cleanups)
 			}
 			return nil
 		}
@@ -233,25 +233,25 @@ func TestSweepFile(t *testing.T) {
 		if err := next.Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
-		if sweeps != 2 || atomicfile.Exists(s.cfg.File) {
-			t.Errorf("after %d sweeps the file is there: %v", sweeps, atomicfile.Exists(s.cfg.File))
+		if cleanups != 2 || atomicfile.Exists(s.cfg.File) {
+			t.Errorf("after %d sweeps the file is there: %v", cleanups, atomicfile.Exists(s.cfg.File))
 		}
 	})
 }
 
 func TestSweepFileDamaged(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	s.proc = system.ProcDir(t.TempDir())
 	write(t, s.cfg.File, []byte("junk"))
 	s.load()
-	if s.sweepIfDue(t.Context()); atomicfile.Exists(s.cfg.File) {
+	if s.cleanUpIfDue(t.Context()); atomicfile.Exists(s.cfg.File) {
 		t.Error("a file that cannot be read is kept")
 	}
 }
 
 // TestSweepFileOfBefore reads the file of an older release.
 func TestSweepFileOfBefore(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	write(t, s.cfg.File, []byte(`["192.0.2.1/32"]`))
 	s.load()
 	if want := (revocation{From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}}); !s.pending.equal(want) {
@@ -259,9 +259,9 @@ func TestSweepFileOfBefore(t *testing.T) {
 	}
 }
 
-// sweeperOf returns Sessions for a real sshd.
-func sweeperOf(t *testing.T, d *sshdtest.Server) *Sessions {
-	s := newSweeper(t, nil)
+// cleanerOf returns Sessions for a real sshd.
+func cleanerOf(t *testing.T, d *sshdtest.Server) *Sessions {
+	s := newCleaner(t, nil)
 	s.cfg.Local = []netip.Addr{d.Addr.Addr()} // other tests run an sshd as well
 	s.cfg.SSHD = func(context.Context) (SSHD, error) {
 		return SSHD{Account: d.Account, UID: os.Getuid(), Port: d.Addr.Port()}, nil
@@ -277,24 +277,24 @@ func TestSweepsFollowEarlierConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s := newSweeper(t, l)
+	s := newCleaner(t, l)
 	s.add(revocation{Keys: []string{"AAAA"}, people: true})
 	check := func(when string, proc system.ProcDir, refused, want time.Duration) {
 		t.Helper()
 		s.UseProcesses(proc)
 		s.pending.refused, s.clean = refused, 0
-		if got := s.sweepIfDue(t.Context()); got != want {
+		if got := s.cleanUpIfDue(t.Context()); got != want {
 			t.Errorf("%s: the next sweep is in %s, want %s", when, got, want)
 		}
 	}
 	none := system.ProcDir(t.TempDir())
 	check("while sshd accepts the key", none, 0, personPause)
-	check("without connections", none, system.SinceBoot()-time.Second, sweepPause)
+	check("without connections", none, system.SinceBoot()-time.Second, cleanupPause)
 	sshdtest.Pretend(t, l, "sshd: [accepted]", netip.MustParseAddr("127.66.0.1"))
 	waittest.Wait{Limit: patience}.UntilTrue(t, "the process has its title", func() bool {
 		list, _ := system.Proc.List("")
 		return slices.ContainsFunc(list, func(p system.Process) bool { return p.Title == "sshd: [accepted] 600" })
 	})
 	check("with an earlier connection", system.Proc, system.SinceBoot(), personPause)
-	check("with a later connection", system.Proc, 1, sweepPause)
+	check("with a later connection", system.Proc, 1, cleanupPause)
 }

@@ -9,8 +9,8 @@ import (
 	"rolekey/noded/system"
 )
 
-// survey is a snapshot of the SSH connections to the managed account.
-type survey struct {
+// snapshot is a snapshot of the SSH connections to the managed account.
+type snapshot struct {
 	sshd   SSHD
 	logins []*login // logins to this node, identified as far as possible
 	dying  int      // number of logins that were killed but still have processes
@@ -27,10 +27,10 @@ type survey struct {
 	hangups hangups
 }
 
-// takeSurvey lists the current logins and determines how each authenticated. Unless the argument look
-// requests a full scan of the processes, takeSurvey reuses the previous results for logins that are
+// takeSnapshot lists the current logins and determines how each authenticated. Unless the argument look
+// requests a full scan of the processes, takeSnapshot reuses the previous results for logins that are
 // already identified and unchanged. The caller must hold s.sweeping.
-func (s *Sessions) takeSurvey(ctx context.Context, look system.Look) (v survey, err error) {
+func (s *Sessions) takeSnapshot(ctx context.Context, look system.Look) (v snapshot, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
 	}
@@ -42,7 +42,7 @@ func (s *Sessions) takeSurvey(ctx context.Context, look system.Look) (v survey, 
 		return v, err
 	}
 
-	if look == system.ForSweep || look == system.ForLogin {
+	if look == system.ForCleanup || look == system.ForLogin {
 		v.logins = s.recallLogins(v.list)
 	}
 	found, err := s.findLogins(s.selectServing(v))
@@ -51,7 +51,7 @@ func (s *Sessions) takeSurvey(ctx context.Context, look system.Look) (v survey, 
 	}
 
 	all := append(v.logins, found...)
-	s.surveyed = nil
+	s.scanned = nil
 	s.forgetClosed(all)
 	v.logins = slices.DeleteFunc(slices.Clone(all), s.isDying)
 	v.dying = len(all) - len(v.logins)
@@ -63,7 +63,7 @@ func (s *Sessions) takeSurvey(ctx context.Context, look system.Look) (v survey, 
 	s.identifyLogins(ctx, v, listed)
 	for _, l := range v.logins {
 		// Store a copy, because makeReport modifies v.logins without holding the lock.
-		s.surveyed = append(s.surveyed, new(*l))
+		s.scanned = append(s.scanned, new(*l))
 	}
 
 	return v, nil
@@ -81,13 +81,13 @@ func (s *Sessions) forgetClosed(logins []*login) {
 	}
 	s.record.dropLogins(func(name string, k knownLogin) bool { return !open[name] && !k.mayHaveProcesses() })
 	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !running[name] })
-	s.record.keepDoubts(open)
+	s.record.keepPossibleKeys(open)
 }
 
 // findOtherLogins returns the logins to the managed account on other nodes that share this machine. If
 // these logins were ignored, their auth files in /tmp would appear to be stale files that belong to no
 // login.
-func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
+func (s *Sessions) findOtherLogins(v snapshot, ours []*login) (others []*login) {
 	if len(s.cfg.Local) == 0 {
 		return nil
 	}
@@ -108,7 +108,7 @@ func isSubsystem(p system.Process, list []system.Process) bool {
 	return slices.ContainsFunc(list, func(o system.Process) bool { return o.PID == p.Parent && o.ServesChannels() })
 }
 
-func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Time) {
+func (s *Sessions) identifyLogins(ctx context.Context, v snapshot, listed time.Time) {
 	s.awaitBacklog(ctx)
 	all := slices.Concat(v.logins, v.others)
 	s.readAuthInfo(all, v.list, v.sshd.UID)
@@ -131,7 +131,7 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 // findEntries attaches the matching journal entry to each login in v. If a login's entry is still
 // expected, it sets the field "guessed". The exceptions are logins that are already stored in s.record,
 // and logins whose own auth file is known.
-func (s *Sessions) findEntries(v survey) {
+func (s *Sessions) findEntries(v snapshot) {
 	for _, l := range v.logins {
 		l.severalMethods = v.sshd.SeveralMethods
 		l.journaled = s.cfg.Journal != nil && !v.sshd.Quiet

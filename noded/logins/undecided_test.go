@@ -56,7 +56,7 @@ func (s *Sessions) wants(t *testing.T, what string, want int) {
 // until sshd has decided, and not later, whatever the connection is used for.
 func TestUndecidedLogins(t *testing.T) {
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
-	s := sweeperOf(t, d)
+	s := cleanerOf(t, d)
 	s.wants(t, "nobody is there", 0)
 	tcp(t, strangerAt, d.Addr.String())
 	s.wants(t, "somebody from elsewhere", 0)
@@ -108,7 +108,7 @@ func TestUndecidedAtTheDoor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s := newSweeper(t, l)
+	s := newCleaner(t, l)
 	s.cfg.Local = []netip.Addr{netip.MustParseAddr("127.0.0.1")}
 	tcp(t, candidateAt, l.Addr().String())
 	s.wants(t, "it is not accepted", 1)
@@ -125,7 +125,7 @@ func TestUndecidedAtTheDoor(t *testing.T) {
 // TestUndecidedElsewhere: a login to another sshd of this machine, on another port
 // or network, is undecided as well.
 func TestUndecidedElsewhere(t *testing.T) {
-	s := newSweeper(t, nil)
+	s := newCleaner(t, nil)
 	found := func(cmd *exec.Cmd) bool {
 		t.Helper()
 		list, err := s.proc.List("")
@@ -174,7 +174,7 @@ func TestSSHConnects(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).AddrPort().Port()
-	s, me := newSweeper(t, l), os.Getuid()
+	s, me := newCleaner(t, l), os.Getuid()
 	// Other tests run ssh on this machine as well.
 	counts := func(uid int, cmd *exec.Cmd) bool {
 		found, err := s.Connecting(uid, []uint16{port})

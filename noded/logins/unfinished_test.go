@@ -42,7 +42,7 @@ func TestReportWaitsForNewLogins(t *testing.T) {
 			})
 			<-held.asked
 
-			s := sweeperOf(t, d)
+			s := cleanerOf(t, d)
 			known, _ := s.cfg.SSHD(t.Context())
 			known.SeveralMethods = true
 			s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }

@@ -38,14 +38,14 @@ func TestG4VerdictAwaitsKey(t *testing.T) {
 		want          bool
 	}{
 		"revoked address":         {why: byAddress, want: true},
-		"nothing revoked":         {why: byDoubt, empty: true},
+		"nothing revoked":         {why: byPossibleKey, empty: true},
 		"revoked key":             {why: byKey},
 		"other address":           {},
 		"may be a person":         {people: true, age: personGrace.age, want: true},
 		"too old for a person":    {people: true, age: personGrace.age + ms},
 		"identified":              {login: login{id: identity{certainty: exact}}, people: true},
 		"too old for an address":  {why: byAddress, people: true, age: nodeGrace.age + ms},
-		"too old for a node":      {why: byDoubt, age: nodeGrace.age + ms},
+		"too old for a node":      {why: byPossibleKey, age: nodeGrace.age + ms},
 		"has a file":              {login: login{auth: authInfo{files: []string{"a"}}}, why: byAddress},
 		"logged with a key":       {login: login{logged: &system.Login{Key: "a"}}, why: byAddress},
 		"logged without a key":    {login: login{logged: &system.Login{}}, why: byAddress, want: true},
@@ -74,10 +74,10 @@ func TestG4VerdictOfSweep(t *testing.T) {
 	address, keys := prefixes("192.0.2.2"), []string{keyText(key)}
 	has, mayHave, other := login{id: identity{exact, prints, ""}}, login{id: identity{narrowed, prints, ""}}, identity{certainty: exact}
 	type outcome struct {
-		found          int
-		ended, doubted bool
+		found            int
+		ended, uncertain bool
 	}
-	ends, doubted := outcome{found: 1, ended: true}, outcome{doubted: true}
+	ends, uncertain := outcome{found: 1, ended: true}, outcome{uncertain: true}
 
 	for name, c := range map[string]struct {
 		login                    login
@@ -92,20 +92,20 @@ func TestG4VerdictOfSweep(t *testing.T) {
 		"key, after the refusal":          {login: has, revoked: revocation{Keys: keys, refused: 1}, want: ends},
 		"possible key":                    {login: mayHave, revoked: revocation{Keys: keys, refused: began}, want: ends},
 		"possible key, after the refusal": {login: mayHave, revoked: revocation{Keys: keys, refused: 1}},
-		"possible key, journaled":         {login: login{id: mayHave.id, journaled: true}, revoked: revocation{Keys: keys}, want: doubted},
+		"possible key, journaled":         {login: login{id: mayHave.id, journaled: true}, revoked: revocation{Keys: keys}, want: uncertain},
 		"address":                         {revoked: revocation{From: address}, want: ends},
 		"address, after the refusal":      {revoked: revocation{From: address, refused: 1}},
 		"address, accepted key":           {login: has, revoked: revocation{From: address}, allowedFrom: "192.0.2.2"},
 		"address, key awaited":            {revoked: revocation{From: address}, tells: true, want: outcome{found: 1}},
-		"person's key awaited":            {revoked: revocation{Keys: keys, people: true}, tells: true, want: outcome{found: 1, doubted: true}},
+		"person's key awaited":            {revoked: revocation{Keys: keys, people: true}, tells: true, want: outcome{found: 1, uncertain: true}},
 		"other key":                       {login: login{id: other}, revoked: revocation{Keys: keys}},
-		"other key, not logged yet":       {login: login{id: other}, revoked: revocation{Keys: keys}, journal: true, want: doubted},
+		"other key, not logged yet":       {login: login{id: other}, revoked: revocation{Keys: keys}, journal: true, want: uncertain},
 		"other key, logged":               {login: login{id: other, logged: &system.Login{}}, revoked: revocation{Keys: keys}, journal: true},
 		"earlier revocation":              {login: has, outlived: true, want: outcome{1, true, true}},
-		"key given back":                  {login: has, outlived: true, allowedFrom: "192.0.2.2", want: doubted},
+		"key given back":                  {login: has, outlived: true, allowedFrom: "192.0.2.2", want: uncertain},
 		"key given back elsewhere":        {login: has, outlived: true, allowedFrom: "192.0.2.3", want: outcome{1, true, true}},
 	} {
-		s, l := newSweeper(t, nil), placeLogin(c.login, began)
+		s, l := newCleaner(t, nil), placeLogin(c.login, began)
 		s.proc = system.ProcDir(t.TempDir())
 		l.auth.own = &authFile{path: filepath.Join(t.TempDir(), "sshauth")}
 		write(t, l.auth.own.path, nil)
@@ -113,7 +113,7 @@ func TestG4VerdictOfSweep(t *testing.T) {
 			s.cfg.Journal = struct{ Journal }{}
 		}
 		if c.outlived {
-			s.record.addDoubts(l.name(), owners{prints[0]: ""})
+			s.record.addPossibleKeys(l.name(), owners{prints[0]: ""})
 		}
 		if c.allowedFrom != "" {
 			s.cfg.Admits = func(context.Context) Access {
@@ -122,15 +122,15 @@ func TestG4VerdictOfSweep(t *testing.T) {
 		}
 
 		const dying = 10
-		found := s.endRevoked(t.Context(), c.revoked, survey{sshd: SSHD{Tells: c.tells}, logins: []*login{l}, dying: dying})
-		if got := (outcome{found - dying, s.isDying(l), s.record.hasDoubts()}); got != c.want {
+		found := s.endRevoked(t.Context(), c.revoked, snapshot{sshd: SSHD{Tells: c.tells}, logins: []*login{l}, dying: dying})
+		if got := (outcome{found - dying, s.isDying(l), s.record.hasPossibleKeys()}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 		if got := atomicfile.Missing(l.auth.own.path); got != c.want.ended {
 			t.Errorf("%s: file removed: got %t, want %t", name, got, c.want.ended)
 		}
-		if got := s.watchUntil.Load() != 0; got != c.want.doubted {
-			t.Errorf("%s: further sweeps: got %t, want %t", name, got, c.want.doubted)
+		if got := s.watchUntil.Load() != 0; got != c.want.uncertain {
+			t.Errorf("%s: further sweeps: got %t, want %t", name, got, c.want.uncertain)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func TestVerdictKeepsFilesOfOthers(t *testing.T) {
 			ending.auth.assigned = f
 		}
 
-		removeFiles(survey{logins: []*login{ending}, others: []*login{other}}, map[*login]verdict{ending: {}})
+		removeFiles(snapshot{logins: []*login{ending}, others: []*login{other}}, map[*login]verdict{ending: {}})
 		if got := atomicfile.Missing(f.path); got != c.removed {
 			t.Errorf("%s: removed: got %t, want %t", name, got, c.removed)
 		}
@@ -198,7 +198,7 @@ func TestG4VerdictStopsProcessesFirst(t *testing.T) {
 	t.Cleanup(func() { _ = errors.Join(cat.Process.Kill(), cat.Wait()) })
 
 	l := &login{serves: []system.Process{system.Proc.Describe(system.ProcessID{PID: cat.Process.Pid})}}
-	newSweeper(t, nil).suspendLogins(survey{}, map[*login]verdict{l: {}})
+	newCleaner(t, nil).suspendLogins(snapshot{}, map[*login]verdict{l: {}})
 	_ = in.Close() // cat exits unless it is stopped
 
 	var status syscall.WaitStatus
@@ -218,7 +218,7 @@ func TestVerdictIsCounted(t *testing.T) {
 		"address":    {verdict{cause: byAddress}, &system.Login{}, map[string]int{node.Node.String(): 1}},
 		"unfinished": {verdict{cause: byAddress}, nil, nil},
 	} {
-		s := newSweeper(t, nil)
+		s := newCleaner(t, nil)
 		s.Revoke([]sshkeys.Authorized{node}, nil)
 
 		s.endLogin(placeLogin(login{logged: c.logged}, time.Hour), nil, c.why)
@@ -231,10 +231,10 @@ func TestVerdictIsCounted(t *testing.T) {
 func TestVerdictIsAudited(t *testing.T) {
 	for want, why := range map[string]verdict{
 		`"person":"bob"`:          {byKey, "a", "bob"},
-		`"possible_person":"bob"`: {byDoubt, "a", "bob"},
+		`"possible_person":"bob"`: {byPossibleKey, "a", "bob"},
 		`"op":"address"`:          {cause: byAddress},
 	} {
-		s := newSweeper(t, nil)
+		s := newCleaner(t, nil)
 		s.proc = system.ProcDir(t.TempDir())
 		path := filepath.Join(t.TempDir(), "audit.log")
 		s.cfg.Audit = audit.New(audit.Config{Path: path, Daemon: "noded", Now: time.Now})

@@ -146,7 +146,7 @@ func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	defer cancel()
 	held := f.cfg.Keeper.View().At()
 	nodes := f.chooseSources()
-	askInTurn(ctx, nodes, f.askPeer, func(error) bool { return !wanted.Newer(f.cfg.Keeper.View().At()) })
+	askOneByOne(ctx, nodes, f.askPeer, func(error) bool { return !wanted.Newer(f.cfg.Keeper.View().At()) })
 	if now := f.cfg.Keeper.View().At(); now.Newer(held) {
 		f.log.Info("asked other nodes for a map that gossip told of", zap.Stringer("before", held), zap.Stringer("version", now))
 	}

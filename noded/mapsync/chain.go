@@ -127,7 +127,7 @@ func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) boo
 // the two given versions. It returns at most the newest candmap.MaxChain of these maps, unverified.
 func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, before cluster.Version) (maps []candmap.Envelope, _ error) {
 	for range chainPages {
-		if err := f.awaitChainTurn(ctx); err != nil {
+		if err := f.delayChainRequest(ctx); err != nil {
 			return nil, err
 		}
 
@@ -161,9 +161,9 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 	return nil, errors.New("its chain does not reach the map of this node")
 }
 
-// awaitChainTurn delays a request for old maps by a random time that grows with the cluster size, to
+// delayChainRequest delays a request for old maps by a random time that grows with the cluster size, to
 // spread the load. A candidate does not wait, because other nodes get those maps from it.
-func (f *Feed) awaitChainTurn(ctx context.Context) error {
+func (f *Feed) delayChainRequest(ctx context.Context) error {
 	r := f.cfg.Keeper.View().Roster
 	if r == nil || len(r.Nodes()) <= chainUnspread {
 		return nil

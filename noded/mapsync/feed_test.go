@@ -91,7 +91,7 @@ func TestSurvey(t *testing.T) {
 		t.Fatal(err)
 	}
 	var told []string
-	for _, a := range n.Survey(t.Context()) {
+	for _, a := range n.Scan(t.Context()) {
 		told = append(told, string(a.Name)+" "+a.Version.String()+" "+a.Problem)
 	}
 	want := []string{string(ct.Name(2)) + " 1.2 ", string(ct.Name(3)) + " 0.0 nobody answers", string(ct.Name(4)) + " 1.1 "}

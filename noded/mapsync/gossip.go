@@ -62,7 +62,7 @@ func (f *Feed) openGossip() error {
 	c.Holder = f.cfg.Keeper
 	c.Log = f.log.Named("gossip")
 	c.OnNews = func(candmap.Envelope) { f.onGossipBeacon() }
-	c.OnRumour = f.announcements.noteVersion
+	c.OnUnverified = f.announcements.noteVersion
 	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err

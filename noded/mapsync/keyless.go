@@ -104,7 +104,7 @@ func (f *Feed) pullFromNext(ctx context.Context, last cluster.NodeID) (answered 
 		}
 		return id
 	}
-	askInTurn(ctx, nodes, ask, func(id cluster.NodeID) bool {
+	askOneByOne(ctx, nodes, ask, func(id cluster.NodeID) bool {
 		answered = id
 		return !id.IsZero()
 	})

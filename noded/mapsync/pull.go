@@ -111,7 +111,7 @@ func (f *Feed) Sources() []cluster.NodeID {
 // returns true if a candidate answered, or if there was none to ask.
 func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 	sources := f.Sources()
-	askInTurn(ctx, sources, f.Ask, func(err error) bool {
+	askOneByOne(ctx, sources, f.Ask, func(err error) bool {
 		answered = answered || err == nil
 		return !f.lacksData()
 	})
@@ -138,13 +138,13 @@ func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchRound) // a slow node must not delay the next round
 	defer cancel()
-	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return isEnough() })
+	askOneByOne(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return isEnough() })
 }
 
-// askInTurn runs the callback "ask" for one node after another. It stops when the callback "enough"
-// accepts a result, or when all calls have returned. If no result arrives within hedgeDelay, askInTurn
+// askOneByOne runs the callback "ask" for one node after another. It stops when the callback "enough"
+// accepts a result, or when all calls have returned. If no result arrives within hedgeDelay, askOneByOne
 // starts the next call concurrently.
-func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
+func askOneByOne[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
 	answers := make(chan T, len(nodes))
 	var all task.Fanout
 	defer all.Wait()

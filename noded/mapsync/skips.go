@@ -56,7 +56,7 @@ func (f *Feed) checkSkips(ctx context.Context) error {
 // It uses the successor to check whether the map history has forked. It returns false if no candidate
 // answered, so that a retry is worthwhile.
 func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDone bool) {
-	if f.judgeSuccessor(ctx, left, f.findSuccessor(left.At())) || f.awaitChainTurn(ctx) != nil {
+	if f.judgeSuccessor(ctx, left, f.findSuccessor(left.At())) || f.delayChainRequest(ctx) != nil {
 		return true
 	}
 	for _, from := range f.Sources() {

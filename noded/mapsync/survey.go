@@ -12,19 +12,19 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits on the concurrency, the time per node and the rounds of Feed.Survey.
+// Limits on the concurrency, the time per node and the rounds of Feed.Scan.
 const (
-	surveyAtOnce = 32
-	surveyEach   = 15 * time.Second
-	surveyRounds = 4 // a further round is needed when a newer roster adds nodes
+	scanAtOnce = 32
+	scanEach   = 15 * time.Second
+	scanRounds = 4 // a further round is needed when a newer roster adds nodes
 )
 
-// Survey asks every node of the roster for its map, and accepts each one that is newer
+// Scan asks every node of the roster for its map, and accepts each one that is newer
 // and valid. So this node ends with the newest map of all nodes that answer. It asks each
 // node once.
-func (f *Feed) Survey(ctx context.Context) []rpc.RecoverNode {
+func (f *Feed) Scan(ctx context.Context) []rpc.RecoverNode {
 	asked := map[cluster.NodeID]rpc.RecoverNode{}
-	for range surveyRounds {
+	for range scanRounds {
 		var turn []candmap.RosterNode
 		if r := f.cfg.Keeper.View().Roster; r != nil {
 			for _, n := range r.Nodes() {
@@ -46,8 +46,8 @@ func (f *Feed) Survey(ctx context.Context) []rpc.RecoverNode {
 }
 
 func (f *Feed) askEach(ctx context.Context, nodes []candmap.RosterNode) []rpc.RecoverNode {
-	return task.Map(nodes, surveyAtOnce, func(n candmap.RosterNode) rpc.RecoverNode {
-		ctx, cancel := context.WithTimeout(ctx, surveyEach)
+	return task.Map(nodes, scanAtOnce, func(n candmap.RosterNode) rpc.RecoverNode {
+		ctx, cancel := context.WithTimeout(ctx, scanEach)
 		defer cancel()
 		a := rpc.RecoverNode{Name: n.Name}
 		if err := f.askMap(ctx, n.UUID, &a); err != nil {

@@ -24,10 +24,10 @@ const (
 	// destroyed. That is ample, since a promotion takes seconds and an interrupted one is repeated.
 	strayAge = 10 * time.Minute
 
-	// sweepInterval is the interval at which Run checks for keys to destroy. sweepRetry is the initial
+	// cleanupInterval is the interval at which Run checks for keys to destroy. cleanupRetry is the initial
 	// retry delay after a failure.
-	sweepInterval = time.Minute
-	sweepRetry    = 2 * time.Second
+	cleanupInterval = time.Minute
+	cleanupRetry    = 2 * time.Second
 )
 
 // ServeDestroy handles the master's request to destroy this node's candidate keys. It refuses while the
@@ -93,17 +93,17 @@ func DestroyAll(ctx context.Context, ssh *rootkey.Set, masterd interface {
 // Run destroys obsolete keys until ctx is done: all candidate keys after this node is demoted, SSH keys
 // that were replaced, and keys left over from an interrupted promotion.
 func (k *Keys) Run(ctx context.Context) error {
-	retry := sweepRetry
+	retry := cleanupRetry
 	for {
-		pause := sweepInterval
-		input := k.readSweepInput()
-		if k.sweep(ctx) {
+		pause := cleanupInterval
+		input := k.readCleanupInput()
+		if k.cleanUp(ctx) {
 			k.progress.Finish(input, nil)
-			retry = sweepRetry
+			retry = cleanupRetry
 		} else {
-			k.progress.Finish(input, errSweepFailed)
+			k.progress.Finish(input, errCleanupFailed)
 			pause = retry
-			retry = task.Backoff{First: sweepRetry, Max: sweepInterval}.Next(retry)
+			retry = task.Backoff{First: cleanupRetry, Max: cleanupInterval}.Next(retry)
 		}
 
 		if err := task.Pause(ctx, pause, k.wakeRun); err != nil {
@@ -112,24 +112,24 @@ func (k *Keys) Run(ctx context.Context) error {
 	}
 }
 
-// sweepInput is the state from which a cleanup pass decides which keys to destroy.
-type sweepInput struct {
+// cleanupInput is the state from which a cleanup pass decides which keys to destroy.
+type cleanupInput struct {
 	view  *candmap.View
 	fresh bool
 }
 
-var errSweepFailed = errors.New("a file of the keys cannot be removed or written; noded's log names it")
+var errCleanupFailed = errors.New("a file of the keys cannot be removed or written; noded's log names it")
 
-func (k *Keys) readSweepInput() sweepInput { return sweepInput{k.cfg.View(), k.cfg.Fresh()} }
+func (k *Keys) readCleanupInput() cleanupInput { return cleanupInput{k.cfg.View(), k.cfg.Fresh()} }
 
 // ListPending reports the cleanup of keys as pending work until it has succeeded for the map in force.
 func (k *Keys) ListPending() []pending.Work {
-	return k.progress.Report(pending.RoleKeys, k.readSweepInput())
+	return k.progress.Report(pending.RoleKeys, k.readCleanupInput())
 }
 
-// sweep makes one cleanup pass: it destroys the keys that this node must not have, and repairs
+// cleanUp makes one cleanup pass: it destroys the keys that this node must not have, and repairs
 // incomplete files of the remaining SSH keys. It reports whether it succeeded.
-func (k *Keys) sweep(ctx context.Context) bool {
+func (k *Keys) cleanUp(ctx context.Context) bool {
 	if k.lockKeys(ctx) != nil {
 		return false
 	}

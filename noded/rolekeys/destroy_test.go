@@ -80,7 +80,7 @@ func TestG5FailedDestructionIsRepeated(t *testing.T) {
 			must(t, os.RemoveAll(w.dir))
 			w.unlockKeys()
 
-			<-time.After(sweepRetry)
+			<-time.After(cleanupRetry)
 			synctest.Wait()
 			if got := w.ListPending(); len(got) > 0 || w.masterd.destroyed != 1 {
 				t.Errorf("%s: got pending %v after %d retries, want nothing after one", name, got, w.masterd.destroyed)
@@ -180,7 +180,7 @@ func TestG5OnlyFreshMapRetiresUnlistedKey(t *testing.T) {
 		w.cfg.Audit = func(context.Context, audit.Act, []string, error) { audited = true }
 		w.cfg.Changed = func() { changed = true }
 
-		if !w.sweep(t.Context()) {
+		if !w.cleanUp(t.Context()) {
 			t.Errorf("fresh %t: got a failed sweep, want success", fresh)
 		}
 		if got := []bool{atomicfile.Missing(path), audited, changed}; slices.Contains(got, !fresh) {
@@ -202,7 +202,7 @@ func TestG5CandidateReportsFailedSweep(t *testing.T) {
 			w.cfg.Changed = func() { must(t, errors.Join(os.Remove(w.dir), os.Mkdir(w.dir, 0o700))) }
 		}
 
-		if w.sweep(t.Context()) {
+		if w.cleanUp(t.Context()) {
 			t.Errorf("retires %t: got success, want a failed sweep", retires)
 		}
 	}
@@ -215,7 +215,7 @@ func TestG5CandidateHasLostNothing(t *testing.T) {
 		t.Errorf("got %t with the role and %t without, want false and true", w.hasLost(w.view), w.hasLost(viewOf(1)))
 	}
 
-	w.sweep(t.Context())
+	w.cleanUp(t.Context())
 	if w.lost.Load() {
 		t.Error("got a loss after a candidate's sweep, want it forgotten")
 	}

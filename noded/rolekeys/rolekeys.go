@@ -58,7 +58,7 @@ type Keys struct {
 	wakeRun chan struct{} // wakes Run
 	lost    atomic.Bool   // true from a demotion (see Lose) until the keys are cleaned up
 
-	progress pending.Progress[sweepInput] // result of Run's latest pass, for ListPending
+	progress pending.Progress[cleanupInput] // result of Run's latest pass, for ListPending
 }
 
 // New returns a Keys with the given configuration. The caller must start Run.

@@ -105,7 +105,7 @@ func TestG5StrayKeysGo(t *testing.T) {
 		t.Error("a stale map decides")
 	}
 	w.fresh = true
-	if !w.sweep(t.Context()) || w.masterd.destroyed != 1 || len(w.Files()) > 0 {
+	if !w.cleanUp(t.Context()) || w.masterd.destroyed != 1 || len(w.Files()) > 0 {
 		t.Errorf("after the sweep: masterd was asked %d times, files %q", w.masterd.destroyed, w.Files())
 	}
 }
@@ -115,15 +115,15 @@ func TestG5StrayKeysGo(t *testing.T) {
 func TestG5LostRole(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	path := w.ensure(t)
-	if !w.sweep(t.Context()) || !atomicfile.Exists(path) || w.masterd.destroyed > 0 {
+	if !w.cleanUp(t.Context()) || !atomicfile.Exists(path) || w.masterd.destroyed > 0 {
 		t.Error("a candidate loses its keys")
 	}
 	w.view, w.fresh = viewOf(1), false
 	w.Lose()
-	if !w.sweep(t.Context()) || atomicfile.Exists(path) || w.masterd.destroyed != 1 {
+	if !w.cleanUp(t.Context()) || atomicfile.Exists(path) || w.masterd.destroyed != 1 {
 		t.Error("the keys outlive the role")
 	}
-	if w.sweep(t.Context()); w.masterd.destroyed != 1 {
+	if w.cleanUp(t.Context()); w.masterd.destroyed != 1 {
 		t.Error("they are destroyed again and again")
 	}
 }
@@ -172,7 +172,7 @@ func TestSweepCompletesKeyFiles(t *testing.T) {
 		if err := errors.Join(os.Remove(path+".pub"), os.Rename(path, path+suffix)); err != nil {
 			t.Fatal(err)
 		}
-		if !w.sweep(t.Context()) || !atomicfile.Exists(path) || !atomicfile.Exists(path+".pub") {
+		if !w.cleanUp(t.Context()) || !atomicfile.Exists(path) || !atomicfile.Exists(path+".pub") {
 			t.Errorf("key in id%s: the files are %q", suffix, w.Files())
 		}
 	}

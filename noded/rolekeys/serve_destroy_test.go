@@ -137,7 +137,7 @@ func TestG5SweepWaitsWhileKeysAreMade(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	if done := w.sweep(ended); done || w.masterd.destroyed > 0 {
+	if done := w.cleanUp(ended); done || w.masterd.destroyed > 0 {
 		t.Errorf("got success: %t, and %d orders to masterd; want neither", done, w.masterd.destroyed)
 	}
 }

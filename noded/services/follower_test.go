@@ -225,7 +225,7 @@ func TestFormerAuthorityIsNotTrusted(t *testing.T) {
 			key, former := n.d.file("db", grants.KeyFile), n.d.file("db", grants.RootFile)
 			w.change(func() { change(w); w.refuses = true })
 			want := w.wanted()
-			r := n.Settle(t.Context(), rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust})
+			r := n.AwaitFiles(t.Context(), rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust})
 			if n.d.file("db", grants.RootFile) == former || n.d.file("db", grants.KeyFile) != key || !r.Grants[0].Outdated {
 				t.Errorf("%s: the former one is trusted, or the pair is gone: %+v", what, r)
 			}

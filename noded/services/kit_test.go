@@ -408,7 +408,7 @@ func (n *node) settled(t *testing.T) rpc.GrantsReport {
 	want := n.w.wanted()
 	ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 	defer cancel()
-	r := n.Settle(ctx, rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust, Full: true})
+	r := n.AwaitFiles(ctx, rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust, Full: true})
 	if ctx.Err() != nil {
 		t.Fatalf("the files do not follow the map: %+v", r)
 	}

@@ -16,10 +16,10 @@ import (
 // master would have to ask again, and each report runs systemctl.
 const reloadTime = 200 * time.Millisecond
 
-// Settle waits until the grants' files match the digests in r, or until ctx is done, and returns a
+// AwaitFiles waits until the grants' files match the digests in r, or until ctx is done, and returns a
 // report on them. If r.Full is set, it also waits for new certificates, and until each due reload has
 // been attempted. It never waits for a unit's restart.
-func (f *Follower) Settle(ctx context.Context, r rpc.GrantsSettleRequest) rpc.GrantsReport {
+func (f *Follower) AwaitFiles(ctx context.Context, r rpc.GrantsSettleRequest) rpc.GrantsReport {
 	if f.awaitFiles(ctx, r) {
 		f.awaitReloads(ctx, r.Full)
 	}

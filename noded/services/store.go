@@ -59,7 +59,7 @@ func (t tree) recover(grant string) error {
 	if f.live() == "" {
 		return t.removeAll(grant)
 	}
-	return f.settle()
+	return f.finishUpdate()
 }
 
 // lock acquires the named grant's lock and returns the function that releases it.

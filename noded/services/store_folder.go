@@ -140,7 +140,7 @@ func (f folder) publish(files map[string][]byte, who readers) (done bool, err er
 		return false, err
 	}
 
-	return true, errors.Join(f.sync("."), f.settle())
+	return true, errors.Join(f.sync("."), f.finishUpdate())
 }
 
 // fill makes a generation directory contain exactly the given files, and syncs the changes to disk.
@@ -235,10 +235,10 @@ func reserved(name string) bool { return name == current || slices.Contains(gene
 
 func hidden(name string) bool { return strings.HasPrefix(name, ".") }
 
-// settle cleans up the grant's directory after an update or a crash. The inactive subdirectory (.a or
+// finishUpdate cleans up the grant's directory after an update or a crash. The inactive subdirectory (.a or
 // .b) may still hold old keys, so its files are replaced with hard links to the active files. settle
 // also restores the symlinks for services, and removes all other entries.
-func (f folder) settle() error {
+func (f folder) finishUpdate() error {
 	live := f.live()
 	names, err := f.list(live)
 	if err != nil {

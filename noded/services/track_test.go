@@ -52,7 +52,7 @@ func runHost(t *testing.T, g grants.Grant, test func(*world, *host)) {
 
 func (h *host) startDaemon() {
 	h.stop()
-	r, err := units.Open(units.Config{File: filepath.Join(filepath.Dir(h.note), "units.json"), Manager: &h.systemd, AskTurn: h.askTurn})
+	r, err := units.Open(units.Config{File: filepath.Join(filepath.Dir(h.note), "units.json"), Manager: &h.systemd, AskPermit: h.askTurn})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func TestLoadedCertificateMakesUrgent(t *testing.T) {
 func TestSettleReportsFurtherUnits(t *testing.T) {
 	runHost(t, grants.Grant{Name: "db", Secret: "token"}, func(w *world, h *host) {
 		want := w.wanted()
-		r := h.Settle(h.t.Context(), rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust, Units: "--all " + dbUnit})
+		r := h.AwaitFiles(h.t.Context(), rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust, Units: "--all " + dbUnit})
 		if len(r.Services) != 1 || r.Services[0].State != rpc.ServiceActive || h.systemd.CountShows() != 1 {
 			t.Errorf("%+v by %d commands", r.Services, h.systemd.CountShows())
 		}

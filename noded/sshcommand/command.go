@@ -46,21 +46,21 @@ type Command struct {
 	wakeup       chan struct{} // wakes Watch when a test of sshd ends or a postponed reload is due
 	terminations []time.Time   // the last times at which noded terminated a socket-activated sshd
 
-	mu        sync.Mutex
-	loaded    bool
-	want      bool          // whether the cluster wanted ssh_authorize=command at the last Follow
-	answer    int           // the last seen value of sshd.Settings.Answer
-	stamp     string        // the last seen value of sshd.Settings.Stamp
-	installed bool          // this noded process has written the drop-in and reloaded sshd
-	asks      bool          // sshd is considered to ask noded for keys
-	proven    bool          // a test login by this process has confirmed that sshd asks noded
-	round     int           // incremented to invalidate the results of earlier tests of sshd
-	trial     *trial        // the current test of sshd, until Follow takes its result; may be nil
-	problem   error         // why the cluster's ssh_authorize setting is not in effect
-	retry     time.Time     // earliest time of the next attempt; zero for the first attempt
-	pause     time.Duration // length of the last back-off delay
-	postponed time.Time     // when a postponed reload of sshd is due; zero if none is postponed
-	info      authInfo
+	mu          sync.Mutex
+	loaded      bool
+	want        bool          // whether the cluster wanted ssh_authorize=command at the last Follow
+	answer      int           // the last seen value of sshd.Settings.Answer
+	fingerprint string        // the last seen value of sshd.Settings.Fingerprint
+	installed   bool          // this noded process has written the drop-in and reloaded sshd
+	asks        bool          // sshd is considered to ask noded for keys
+	proven      bool          // a test login by this process has confirmed that sshd asks noded
+	round       int           // incremented to invalidate the results of earlier tests of sshd
+	trial       *trial        // the current test of sshd, until Follow takes its result; may be nil
+	problem     error         // why the cluster's ssh_authorize setting is not in effect
+	retry       time.Time     // earliest time of the next attempt; zero for the first attempt
+	pause       time.Duration // length of the last back-off delay
+	postponed   time.Time     // when a postponed reload of sshd is due; zero if none is postponed
+	info        authInfo
 }
 
 // New returns a Command for cfg. It does not change sshd's configuration yet.
@@ -119,8 +119,8 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	defer c.mu.Unlock()
 
 	right := err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDDropIn(), text)
-	if set.Stamp != c.stamp {
-		c.stamp = set.Stamp
+	if set.Fingerprint != c.fingerprint {
+		c.fingerprint = set.Fingerprint
 		c.startOver()
 	}
 	if set.Answer != c.answer {

@@ -38,14 +38,14 @@ func (s *Server) Files(set *Settings) []string {
 	return files
 }
 
-// optionsSeparator divides the result of newStamp in two: the file metadata comes before it, sshd's
+// optionsSeparator divides the result of newFingerprint in two: the file metadata comes before it, sshd's
 // options and the account after it.
 const optionsSeparator = "\x00"
 
-// newStamp returns a fingerprint for detecting changes to sshd's program, configuration files, host
+// newFingerprint returns a fingerprint for detecting changes to sshd's program, configuration files, host
 // keys, lists of revoked keys and options, and to the managed account, its groups and the lock on its password. It ignores the
 // drop-ins that noded itself writes.
-func (s *Server) newStamp() string {
+func (s *Server) newFingerprint() string {
 	files := []string{s.programPath()}
 	patterns := s.configFiles(s.found)
 	slices.Sort(patterns)

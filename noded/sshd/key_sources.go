@@ -16,7 +16,7 @@ import (
 // KeySources lists where sshd looks for the keys that may log in to the managed account.
 type KeySources struct {
 	Files       []string // files set by AuthorizedKeysFile
-	Authorities []string // files set by TrustedUserCAKeys
+	UserCAFiles []string // files set by TrustedUserCAKeys
 	Commands    []string // values of AuthorizedKeysCommand, except noded's own command
 	Unknown     []string // names of the endpoints whose sshd configuration could not be determined
 	NoLogin     string   // why the sshd that noded manages refuses all keys; empty if it may accept some
@@ -104,7 +104,7 @@ func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.
 
 func (s *Server) addSources(out *KeySources, c sshkeys.Config, a sshkeys.Account, v sshkeys.Version) {
 	out.Files = appendNonEmpty(out.Files, c.FindKeyFiles(a, v)...)
-	out.Authorities = appendNonEmpty(out.Authorities, c.FindAuthorityFile())
+	out.UserCAFiles = appendNonEmpty(out.UserCAFiles, c.FindUserCAFile())
 	if !strings.Contains(c.At("AuthorizedKeysCommand"), filepath.Base(s.cfg.Paths.SSHDDropIn())) {
 		out.Commands = appendNonEmpty(out.Commands, c.Source.Command)
 	}

@@ -60,7 +60,7 @@ func (s *Server) isInForce(set *Settings) bool {
 	changed := s.findLastChange(set)
 	now := time.Now()
 	stale := slices.ContainsFunc(loads, func(at time.Time) bool { return !at.After(changed) || at.After(now) })
-	return known && !stale && set.Answer == s.answers && s.stamp == s.newStamp()
+	return known && !stale && set.Answer == s.answers && s.fingerprint == s.newFingerprint()
 }
 
 // listLoadTimes returns, for each listening sshd, a time at which it read its configuration. That is

@@ -20,13 +20,13 @@ func (s *Server) SampleLogins(set *Settings, user string, ask func(sshkeys.Login
 	s.mu.Lock()
 	ends := s.listEnds(set)
 	s.mu.Unlock()
-	return set.conf.SampleLogins(sshkeys.Scope{User: user, Ends: ends}, ask)
+	return set.conf.SampleLogins(sshkeys.Scope{User: user, Endpoints: ends}, ask)
 }
 
 // sampleOwnLogins is like SampleLogins for the managed account, and for clients in the given networks.
 // Without networks, a client may have any address. The caller holds s.mu.
 func (s *Server) sampleOwnLogins(ctx context.Context, set *Settings, from []netip.Prefix) ([]sshkeys.Sample, error) {
-	scope := sshkeys.Scope{User: set.Account.Name, From: from, Ends: s.listEnds(set)}
+	scope := sshkeys.Scope{User: set.Account.Name, From: from, Endpoints: s.listEnds(set)}
 	return set.conf.SampleLogins(scope, func(l sshkeys.Login) (sshkeys.Config, error) { return s.askAboutPerson(ctx, l) })
 }
 

@@ -26,7 +26,7 @@ type Server struct {
 
 	mu          sync.Mutex
 	found       *Settings // the latest settings; nil until sshd has been queried successfully
-	stamp       string    // result of newStamp when the settings were read, for detecting changes
+	fingerprint string    // result of newFingerprint when the settings were read, for detecting changes
 	old         bool      // the cached settings are outdated, so sshd must be queried again
 	needsUpdate bool      // the next call of Settings must update the cached settings
 	problem     error     // error of the last update of the cached settings
@@ -67,7 +67,7 @@ func (s *Server) Settings(ctx context.Context) (*Settings, error) {
 // Current is like Settings, but first checks whether sshd or its configuration has changed, and if so
 // reads the settings again.
 func (s *Server) Current(ctx context.Context) (*Settings, error) {
-	s.checkStamp()
+	s.checkFingerprint()
 	return s.Settings(ctx)
 }
 
@@ -109,10 +109,10 @@ func (s *Server) expect(p peers) {
 	}
 }
 
-func (s *Server) checkStamp() {
+func (s *Server) checkFingerprint() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.found != nil && !s.old && s.stamp != s.newStamp() {
+	if s.found != nil && !s.old && s.fingerprint != s.newFingerprint() {
 		s.cfg.Log.Info("sshd or its configuration changed")
 		s.old = true
 	}
@@ -147,7 +147,7 @@ func (s *Server) update(ctx context.Context) error {
 // old settings are kept, because the running sshd still uses them, too.
 func (s *Server) read(ctx context.Context) error {
 	for range 3 {
-		stamp := s.newStamp() // taken before the query, so that a change during it is detected
+		fingerprint := s.newFingerprint() // taken before the query, so that a change during it is detected
 		s.version = nil
 		s.asked = map[string]Question{}
 		s.askedForPeople = map[string]sshkeys.Config{}
@@ -163,14 +163,14 @@ func (s *Server) read(ctx context.Context) error {
 		s.noteMethods(next.conf)
 		s.answers++
 		next.Answer = s.answers
-		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
+		next.Fingerprint, _, _ = strings.Cut(fingerprint, optionsSeparator)
 
 		s.found = next
-		s.stamp = stamp
+		s.fingerprint = fingerprint
 		s.judged = false
 		s.socket = s.findOwnSocket(ctx)
 
-		if s.newStamp() == stamp {
+		if s.newFingerprint() == fingerprint {
 			// Nothing changed during the query, and sshd's output revealed no further files to watch.
 			break
 		}

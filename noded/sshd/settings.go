@@ -18,13 +18,13 @@ const defaultProgram = "/usr/sbin/sshd"
 // Settings is the effective configuration of this machine's sshd, as sshd reports it.
 type Settings struct {
 	*Logins
-	Account    sshkeys.Account // the account whose SSH files the cluster manages
-	KnownHosts sshkeys.File
-	Options    sshkeys.Options // how to format authorized_keys lines for this version of sshd
-	HostKeys   []cluster.SSHKey
-	Port       uint16 // sshd's first port, or 0 if unknown
-	Answer     int    // generation number; grows each time the settings are read from sshd
-	Stamp      string // fingerprint of sshd's program, configuration and host key files only
+	Account     sshkeys.Account // the account whose SSH files the cluster manages
+	KnownHosts  sshkeys.File
+	Options     sshkeys.Options // how to format authorized_keys lines for this version of sshd
+	HostKeys    []cluster.SSHKey
+	Port        uint16 // sshd's first port, or 0 if unknown
+	Answer      int    // generation number; grows each time the settings are read from sshd
+	Fingerprint string // fingerprint of sshd's program, configuration and host key files only
 
 	server  *Server // the Server that read these settings; nil if they come from Fallback
 	version sshkeys.Version

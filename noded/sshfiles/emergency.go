@@ -54,7 +54,7 @@ func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfM
 		return !f.hasBlock(path) || len(search.Find([]LoginKind{alone}).Keys) > 0
 	})
 	if len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) < len(earlier) {
-		found.Doubt(readiness.CauseNotReloaded, earlier[0])
+		found.MarkUnsure(readiness.CauseNotReloaded, earlier[0])
 	}
 	return found
 }

@@ -69,8 +69,8 @@ func (r EmergencyKeys) IsCertain() bool {
 	return len(r.Keys) > 0 || (len(r.Unsure) == 0 && !r.IsIncomplete)
 }
 
-// Doubt moves all of r.Keys to r.Unsure, for the given reason.
-func (r *EmergencyKeys) Doubt(cause readiness.Cause, place string) {
+// MarkUnsure moves all of r.Keys to r.Unsure, for the given reason.
+func (r *EmergencyKeys) MarkUnsure(cause readiness.Cause, place string) {
 	r.Unsure = append(r.Keys, r.Unsure...)
 	r.Keys = nil
 	r.Obstacle = outcome{KeyUnsure, cause, place}.describe()

@@ -74,8 +74,8 @@ func (c *LoginKinds) List(ctx context.Context, server *sshd.Server, set *sshd.Se
 	}
 
 	if isPartial {
-		doubt := outcome{KeyUnsure, readiness.CauseSetting, "Match, AllowUsers or DenyUsers"}
-		list = append(list, LoginKind{Files: describeFiles(set, allFiles), account: doubt, isUnsampled: true})
+		uncertainty := outcome{KeyUnsure, readiness.CauseSetting, "Match, AllowUsers or DenyUsers"}
+		list = append(list, LoginKind{Files: describeFiles(set, allFiles), account: uncertainty, isUnsampled: true})
 	}
 	return list
 }

@@ -91,7 +91,7 @@ func (u *Reconciler) Follows(v *candmap.View) bool {
 
 // Authorize updates authorized_keys to match the current view, which must have a map. It marks the
 // sessions of the removed keys as revoked, but does not wait until they have ended; see
-// [logins.Sessions.Settle].
+// [logins.Sessions.EndAllRevoked].
 func (u *Reconciler) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
@@ -281,7 +281,7 @@ func (u *Reconciler) followKeys(ctx context.Context, v *candmap.View, check bool
 func (u *Reconciler) followRoster(ctx context.Context, v *candmap.View, check bool) error {
 	// End revoked sessions first, so that they do not stay open while known_hosts is synced to disk.
 	if len(u.cfg.Sessions.ListPending()) > 0 && changesKnownHosts(u.derived, v) {
-		_ = u.cfg.Sessions.Settle(ctx) // on failure, package logins retries and reports the error
+		_ = u.cfg.Sessions.EndAllRevoked(ctx) // on failure, package logins retries and reports the error
 	}
 	u.derived = v
 

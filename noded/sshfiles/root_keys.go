@@ -25,11 +25,11 @@ const (
 
 // keySource is a file from which sshd takes keys.
 type keySource struct {
-	file      sshkeys.File
-	owner     sshkeys.Owner // recognizes the cluster's lines; zero if noded does not manage the file
-	first     bool          // sshd reads this file before the file with the cluster's lines
-	authority bool          // the file lists CA keys (TrustedUserCAKeys)
-	fixed     string        // why noded must not comment out lines in this file; empty if it may
+	file        sshkeys.File
+	owner       sshkeys.Owner // recognizes the cluster's lines; zero if noded does not manage the file
+	first       bool          // sshd reads this file before the file with the cluster's lines
+	listsCAKeys bool          // the file lists CA keys (TrustedUserCAKeys)
+	fixed       string        // why noded must not comment out lines in this file; empty if it may
 }
 
 // RootKeys lists the keys that Rolekey did not write, from all files that sshd reads, or may still
@@ -68,13 +68,13 @@ func (f *Files) readRootKeys(set *sshd.Settings, found sshd.KeySources, err erro
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
 
-	unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown)
+	unlisted := slices.Concat(found.Commands, found.UserCAFiles, found.Unknown)
 	for _, s := range f.describeSources(set, found) {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
 		for l := range f.listUnmanaged(s, text) {
 			lines.addLine(l)
-			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
+			if isCALine := !s.listsCAKeys && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isCALine {
 				unlisted = appendMissing(unlisted, "cert-authority "+l.Key.Fingerprint())
 				out.Sources = appendMissing(out.Sources, "sshd also accepts the certificates that a key in "+l.File+" has signed (cert-authority)")
 			}
@@ -109,7 +109,7 @@ func describeUnlisted(set *sshd.Settings, found sshd.KeySources) (list []string)
 		program, _, _ := strings.Cut(command, " ") // omit the command's arguments, which may contain a password
 		list = append(list, "sshd also accepts the keys that "+safetext.Shorten(program, longComment)+" prints (AuthorizedKeysCommand)")
 	}
-	for _, path := range found.Authorities {
+	for _, path := range found.UserCAFiles {
 		list = append(list, "sshd also accepts the certificates that the keys in "+path+" have signed (TrustedUserCAKeys)")
 	}
 	for _, endpoint := range found.Unknown {
@@ -129,8 +129,8 @@ func (f *Files) describeSources(set *sshd.Settings, found sshd.KeySources) (list
 		list = append(list, s)
 	}
 
-	for _, path := range found.Authorities {
-		list = append(list, keySource{file: set.File(path), authority: true, fixed: "the file lists the site's certificate authorities (TrustedUserCAKeys)"})
+	for _, path := range found.UserCAFiles {
+		list = append(list, keySource{file: set.File(path), listsCAKeys: true, fixed: "the file lists the site's certificate authorities (TrustedUserCAKeys)"})
 	}
 	return list
 }
@@ -181,7 +181,7 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 		out.From = k.From
 	}
 
-	if s.authority {
+	if s.listsCAKeys {
 		out.Options = append(out.Options, "cert-authority")
 	}
 	if out.ForcesCommand() {

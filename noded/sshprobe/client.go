@@ -87,9 +87,9 @@ func (c Client) checkDestinations(ctx context.Context, all []Destination) (probl
 			return append(problems, c.adviseInclude()), nil
 		}
 
-		reason, doubts := s.judge()
+		reason, uncertainties := s.judge()
 		if reason == "" {
-			if reason, err = logins.test(ctx, s, doubts); err != nil {
+			if reason, err = logins.test(ctx, s, uncertainties); err != nil {
 				return problems, err
 			}
 		}

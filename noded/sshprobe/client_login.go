@@ -26,15 +26,15 @@ type loginTests struct {
 // test logs in with root's configuration, unless doubts is empty or the same values were tested before.
 // If the login fails, it returns a reason that names the options in doubts. It returns an error only if
 // ctx ends.
-func (l *loginTests) test(ctx context.Context, s comparison, doubts []string) (reason string, err error) {
+func (l *loginTests) test(ctx context.Context, s comparison, uncertainties []string) (reason string, err error) {
 	var names, values []string
-	for _, option := range doubts {
+	for _, option := range uncertainties {
 		names = append(names, spellOption(option))
 		values = append(values, option+"="+strings.Join(s.got[option], " "))
 	}
 
 	key := strings.Join(values, "\n")
-	if len(doubts) == 0 || l.done[key] || l.hasFailed {
+	if len(uncertainties) == 0 || l.done[key] || l.hasFailed {
 		return "", nil
 	}
 	l.done[key] = true

@@ -27,7 +27,7 @@ type comparison struct {
 type effect uint8
 
 const (
-	doubtful effect = iota // only a login can tell
+	uncertain effect = iota // only a login can tell
 	harmless
 	breaking
 )
@@ -67,7 +67,7 @@ func (s comparison) usesDropIn() bool {
 
 // judge returns the reason why the login would fail, or else the options that only a login can judge.
 // If the drop-in does not apply, the caller must have established that HostName is the cause.
-func (s comparison) judge() (reason string, doubts []string) {
+func (s comparison) judge() (reason string, uncertainties []string) {
 	if !s.usesDropIn() {
 		return fmt.Sprintf("HostName is %.100q, which is no name or address of a node, so ssh does not use the cluster's key and host keys",
 			s.got.first("hostname")), nil
@@ -82,11 +82,11 @@ func (s comparison) judge() (reason string, doubts []string) {
 		switch verdict, why := s.judgeOption(option); verdict {
 		case breaking:
 			reasons = append(reasons, fmt.Sprintf("%s is %.100q%s", spellOption(option), s.got.first(option), why))
-		case doubtful:
-			doubts = append(doubts, option)
+		case uncertain:
+			uncertainties = append(uncertainties, option)
 		}
 	}
-	return strings.Join(reasons, "; "), doubts
+	return strings.Join(reasons, "; "), uncertainties
 }
 
 // judgeOption returns the effect of an option whose value differs from the drop-in's. For a breaking
@@ -140,7 +140,7 @@ func (s comparison) judgeOption(option string) (verdict effect, why string) {
 	if slices.Contains(harmlessOptions, option) {
 		return harmless, ""
 	}
-	return doubtful, ""
+	return uncertain, ""
 }
 
 func breakIf(breaks bool) effect {

@@ -45,7 +45,7 @@ func TestOldProcessesAreReadOnce(t *testing.T) {
 		h.must(err)
 		return reads
 	}
-	for look, want := range map[Look]int{ForLogin: 0, ForSweep: 0, BeginFull(): 2} {
+	for look, want := range map[Look]int{ForLogin: 0, ForCleanup: 0, BeginFull(): 2} {
 		before := countReads()
 		for range 5 {
 			_, err := h.ListSessionsWith(look, 0)

@@ -28,9 +28,9 @@ func (s SSHSocket) IsStandard() bool { return s.Unit == "ssh.socket" || s.Unit =
 // socketCache caches the result of ListSSHSockets for as long as systemd's sockets and units do not
 // change.
 type socketCache struct {
-	mu    sync.Mutex
-	stamp string
-	list  []SSHSocket
+	mu          sync.Mutex
+	fingerprint string
+	list        []SSHSocket
 }
 
 // ListSSHSockets returns the active socket units that start sshd. It queries the system instance of
@@ -38,20 +38,20 @@ type socketCache struct {
 func (h *Systemd) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	h.sockets.mu.Lock()
 	defer h.sockets.mu.Unlock()
-	if stamp := h.stampSockets(); stamp != h.sockets.stamp {
+	if fingerprint := h.fingerprintSockets(); fingerprint != h.sockets.fingerprint {
 		list, err := h.querySSHSockets(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("ask systemd for its sockets: %w", err)
 		}
-		h.sockets.stamp, h.sockets.list = stamp, list
+		h.sockets.fingerprint, h.sockets.list = fingerprint, list
 	}
 	return h.sockets.list, nil
 }
 
-// stampSockets returns the key that validates the cached list of socket units. The key changes when
+// fingerprintSockets returns the key that validates the cached list of socket units. The key changes when
 // systemd reloads its units, and when it opens or closes a socket. Client connections to systemd's unix
 // sockets do not affect it.
-func (h *Systemd) stampSockets() string {
+func (h *Systemd) fingerprintSockets() string {
 	const listening = "00010000"
 	held := h.proc.Sockets(1)
 	connections := map[string]bool{}
@@ -63,11 +63,11 @@ func (h *Systemd) stampSockets() string {
 		}
 	}
 
-	stamp := fmt.Sprint(slices.DeleteFunc(held, func(link string) bool { return connections[link] }))
+	fingerprint := fmt.Sprint(slices.DeleteFunc(held, func(link string) bool { return connections[link] }))
 	if info, err := os.Stat(h.at.In("/run/systemd/generator")); err == nil {
-		stamp += info.ModTime().String()
+		fingerprint += info.ModTime().String()
 	}
-	return stamp
+	return fingerprint
 }
 
 func (h *Systemd) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {

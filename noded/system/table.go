@@ -29,9 +29,9 @@ type Look struct {
 }
 
 var (
-	// ForSweep rereads sshd's processes and their descendants, but uses the cache for processes known
+	// ForCleanup rereads sshd's processes and their descendants, but uses the cache for processes known
 	// to be unrelated to SSH.
-	ForSweep = Look{others: math.MaxInt64}
+	ForCleanup = Look{others: math.MaxInt64}
 	// ForLogin uses the cache as much as possible. It reads only new processes, and sshd processes that
 	// do not serve a session yet.
 	ForLogin = Look{}

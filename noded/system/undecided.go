@@ -39,7 +39,7 @@ func (d ProcDir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 		return nil, err
 	}
 
-	s := d.surveySSHD(list, open)
+	s := d.scanSSHD(list, open)
 	found := map[string]bool{}
 	for _, c := range open {
 		authenticated, served := s.authenticated[c.Link()]
@@ -57,15 +57,15 @@ func (d ProcDir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 	return found, nil
 }
 
-// sshdSurvey is a snapshot of the connections and ports that sshd's processes serve.
-type sshdSurvey struct {
+// sshdSnapshot is a snapshot of the connections and ports that sshd's processes serve.
+type sshdSnapshot struct {
 	authenticated map[string]bool // for each socket that sshd serves, whether the client is authenticated
 	ports         map[uint16]bool // ports on which sshd listens
 	elsewhere     []Process       // processes of unauthenticated logins in other network namespaces
 }
 
-func (d ProcDir) surveySSHD(list []Process, open []Connection) sshdSurvey {
-	s := sshdSurvey{authenticated: map[string]bool{}, ports: map[uint16]bool{}}
+func (d ProcDir) scanSSHD(list []Process, open []Connection) sshdSnapshot {
+	s := sshdSnapshot{authenticated: map[string]bool{}, ports: map[uint16]bool{}}
 	sockets := map[string]Connection{}
 	for _, c := range open {
 		sockets[c.Link()] = c

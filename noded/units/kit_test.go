@@ -71,7 +71,7 @@ func (n *node) startDaemon() {
 	}
 	r, err := Open(Config{
 		Locate: locate, probe: n.probePort,
-		File: filepath.Join(n.dir, "units.json"), Manager: &n.systemd, AskTurn: n.askTurn, Place: func() float64 { return n.place },
+		File: filepath.Join(n.dir, "units.json"), Manager: &n.systemd, AskPermit: n.askPermit, Place: func() float64 { return n.place },
 		Now: func() time.Time { return time.Now().Add(time.Duration(n.step.Load())) },
 	})
 	if err != nil {
@@ -91,7 +91,7 @@ func (n *node) killDaemon() {
 	n.dir = kept
 }
 
-func (n *node) askTurn(_ context.Context, r rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
+func (n *node) askPermit(_ context.Context, r rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 	n.asking.Lock()
 	a := n.answer
 	n.asked = append(n.asked, r)

@@ -80,7 +80,7 @@ func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	if !u.Backlog.hasKind(kindRestart) {
 		r.endActivity(u, &u.restart)
 		u.restartGeneration++
-		u.turn = turnWait{}
+		u.permitWait = permitWait{}
 	}
 }
 
@@ -150,19 +150,19 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 }
 
 func (u *unit) needsWatch() bool {
-	return (u.Touched != 0 || u.Died != 0 || u.Failing || u.Turn != nil) && u.acting == 0
+	return (u.Touched != 0 || u.Died != 0 || u.Failing || u.OpenRestart != nil) && u.acting == 0
 }
 
 // watchUnit checks once whether u is running, and schedules the next check. A reload or restart is
 // followed by three checks: after one second, after cleanExitTime and after failureTime. While noded
-// waits for a restarted unit to run steadily (see isInTurn), there is a check every second. A unit that
+// waits for a restarted unit to run steadily (see isRestarting), there is a check every second. A unit that
 // has died or failed is checked until it runs again.
 func (r *Reloader) watchUnit(ctx context.Context, u *unit) {
 	_, _ = r.inspectUnit(ctx, u) // on error, the next check queries systemd again
-	r.endTurnIfServing(ctx, u)
+	r.endRestartIfServing(ctx, u)
 	r.update(func() {
 		pause := computeWatchPause(u.seen - u.Touched)
-		if r.isInTurn(u) {
+		if r.isRestarting(u) {
 			pause = firstPause
 		}
 		u.watch.next = time.Now().Add(pause)

@@ -71,12 +71,12 @@ func (u *unit) describeActivity(a *activity, pending string) rpc.UnitReport {
 }
 
 func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
-	if r.isInTurn(u) {
+	if r.isRestarting(u) {
 		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
 	}
-	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, textform.UnitDue))
+	report := u.describeActivity(&u.restart, cmp.Or(u.permitWait.reason, textform.UnitDue))
 	report.Restart = true
-	report.Blocked = report.Pending && u.turn.blocked
+	report.Blocked = report.Pending && u.permitWait.blocked
 	report.FilesGone = u.hasFailedRunning(report) && slices.ContainsFunc(u.Backlog.listGrants(kindLoss), func(name string) bool {
 		return r.grants[name] == nil
 	})

@@ -14,7 +14,7 @@ import (
 
 // mayRestart reports whether a restart is due, and no further change of the files is under way.
 func (r *Reloader) mayRestart(u *unit) bool {
-	return u.Backlog.hasKind(kindRestart) && !r.isInTurn(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
+	return u.Backlog.hasKind(kindRestart) && !r.isRestarting(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
 }
 
 // attemptRestart asks the master for a turn, the permission to restart u, and restarts the unit if it
@@ -22,7 +22,7 @@ func (r *Reloader) mayRestart(u *unit) bool {
 func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	var loads int
 	r.update(func() { loads = u.restartGeneration })
-	if _, ok := r.prepareRestart(ctx, u); !ok || !r.obtainTurn(ctx, u) {
+	if _, ok := r.prepareRestart(ctx, u); !ok || !r.obtainPermit(ctx, u) {
 		return
 	}
 
@@ -33,10 +33,10 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 		// Use the master's permission only if u.restartGeneration is unchanged. A change means that the
 		// unit briefly needed no restart. If a report showed that, the master has passed the permission
 		// on to another node.
-		u.restarting = ok && u.restartGeneration == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
+		u.restarting = ok && u.restartGeneration == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < permitLifetime
 		ok, began = u.restarting, u.seen
 		if ok {
-			u.Turn = &openTurn{Began: r.readClock()}
+			u.OpenRestart = &openRestart{Began: r.readClock()}
 		}
 	})
 	if !ok {
@@ -46,7 +46,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	err := r.restartUnit(ctx, u, before, began)
 	r.update(func() {
 		u.restarting = false
-		u.turn = turnWait{}
+		u.permitWait = permitWait{}
 		if err != nil && ctx.Err() == nil {
 			r.failRestart(u, err)
 		}
@@ -95,14 +95,14 @@ func findObstacle(u *unit, s system.UnitStatus) error {
 // awaitJob postpones the restart of u while systemd is starting, stopping or reloading the unit. If
 // that takes too long, it records the restart as failed.
 func (r *Reloader) awaitJob(u *unit) {
-	if u.turn.busySince.IsZero() {
-		u.turn.busySince = time.Now()
+	if u.permitWait.busySince.IsZero() {
+		u.permitWait.busySince = time.Now()
 	}
-	if time.Since(u.turn.busySince) >= commandTimeout {
+	if time.Since(u.permitWait.busySince) >= commandTimeout {
 		r.failRestart(u, fmt.Errorf("a start, stop or reload of %s does not finish", u.name))
 		return
 	}
-	u.awaitTurn("it waits for a start, stop or reload that is under way", false)
+	u.awaitPermit("it waits for a start, stop or reload that is under way", false)
 }
 
 func (r *Reloader) failRestart(u *unit, err error) {
@@ -122,7 +122,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 // Changes older than that time are removed from the unit's backlog.
 //
 // Afterwards the restart still counts as in progress, normally until watchUnit sees that the unit
-// works; see isInTurn.
+// works; see isRestarting.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before system.UnitStatus, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()

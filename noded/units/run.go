@@ -112,7 +112,7 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 
 // pruneUnit removes u from r.units if no grant refers to it and no work is pending for it.
 func (r *Reloader) pruneUnit(u *unit) {
-	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0 || r.isInTurn(u)
+	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0 || r.isRestarting(u)
 	if !busy && !r.hasGrant(u, func(*grant) bool { return true }) {
 		delete(r.units, u.name)
 	}

@@ -16,7 +16,7 @@ import (
 const (
 	steadyTime   = 10 * time.Second // how long a unit must stay active for its restart to succeed
 	recoveryTime = 30 * time.Second // how long a unit must stay active to recover from failing starts
-	turnLimit    = 2 * time.Minute  // timeout for a restarted unit to work; the master's is longer
+	restartLimit = 2 * time.Minute  // timeout for a restarted unit to work; the master's is longer
 	probeLimit   = 5 * time.Second  // timeout for checking that a unit's ports answer
 )
 
@@ -31,10 +31,10 @@ type starts struct {
 	tolerated int
 }
 
-// openTurn describes a restart that is still in progress: the unit was restarted, but has not yet been
+// openRestart describes a restart that is still in progress: the unit was restarted, but has not yet been
 // seen to run steadily and answer on its ports. Nodes take turns to restart a service, and this node's
 // turn lasts until then.
-type openTurn struct {
+type openRestart struct {
 	Began time.Duration `json:"began"` // monotonic time at which the turn began
 	// Down is true if the unit has failed to start. The restart then stops counting as in progress.
 	// Restarts on other nodes stay blocked, because the unit is reported as failed.
@@ -69,7 +69,7 @@ func (r *Reloader) noteStarts(u *unit) {
 	switch isOff := s.State == system.UnitAbsent || (s.State == system.UnitStopped && !s.Failed); {
 	case isOff && !u.restarting:
 		u.Failing = false
-		u.Turn = nil
+		u.OpenRestart = nil
 	case u.measureUptime() >= recoveryTime:
 		u.Failing = false
 		u.starts.tolerated = s.Restarts + 1
@@ -82,54 +82,54 @@ func (r *Reloader) noteStarts(u *unit) {
 	}
 
 	switch {
-	case u.Turn == nil:
+	case u.OpenRestart == nil:
 	case u.restarting && !s.Failed: // s.Restarts may still refer to the previous process
 	case s.Failed, u.Failing && s.Restarts > 0:
-		u.Turn.Down = true
-	case u.Turn.Down && !u.Failing:
+		u.OpenRestart.Down = true
+	case u.OpenRestart.Down && !u.Failing:
 		// The failed unit has started again. Treat the restart as in progress until the unit is seen to
 		// work.
-		u.Turn = &openTurn{Began: now}
+		u.OpenRestart = &openRestart{Began: now}
 	}
 }
 
-func (r *Reloader) isTurnOverdue(u *unit) bool {
-	return u.Turn != nil && !u.Turn.Down && r.readClock()-u.Turn.Began >= turnLimit
+func (r *Reloader) isRestartOverdue(u *unit) bool {
+	return u.OpenRestart != nil && !u.OpenRestart.Down && r.readClock()-u.OpenRestart.Began >= restartLimit
 }
 
-// isInTurn reports whether a restart of u is in progress. It is in progress until the unit is seen to
-// work, the unit fails, or turnLimit has passed.
-func (r *Reloader) isInTurn(u *unit) bool {
-	return u.Turn != nil && !u.Turn.Down && !r.isTurnOverdue(u)
+// isRestarting reports whether a restart of u is in progress. It is in progress until the unit is seen to
+// work, the unit fails, or restartLimit has passed.
+func (r *Reloader) isRestarting(u *unit) bool {
+	return u.OpenRestart != nil && !u.OpenRestart.Down && !r.isRestartOverdue(u)
 }
 
 // findFailure detects two failures that systemd's state of the unit does not show: the unit's starts
-// keep failing, or the unit was not seen to work within turnLimit of a restart. It returns "" if
+// keep failing, or the unit was not seen to work within restartLimit of a restart. It returns "" if
 // neither applies.
 func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 	switch {
 	case u.Failing && !u.status.StartLimit:
 		return rpc.FailureStarts
-	case r.isTurnOverdue(u):
+	case r.isRestartOverdue(u):
 		return rpc.FailureTurn
 	}
 	return ""
 }
 
-// endTurnIfServing marks the restart of u as finished if the unit works, even after an earlier failure.
+// endRestartIfServing marks the restart of u as finished if the unit works, even after an earlier failure.
 // The unit must have been active for steadyTime, and must answer on the ports that its grants specify.
-func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
+func (r *Reloader) endRestartIfServing(ctx context.Context, u *unit) {
 	isSteady := func() bool { return !u.restarting && !u.status.Busy && u.measureUptime() >= steadyTime }
-	var turn *openTurn
+	var permit *openRestart
 	var ports []ProbeTarget
 	r.update(func() {
 		if isSteady() {
-			turn = u.Turn
+			permit = u.OpenRestart
 			ports = r.listPorts(u)
 		}
 	})
 
-	if turn == nil || !r.probePorts(ctx, ports) {
+	if permit == nil || !r.probePorts(ctx, ports) {
 		return
 	}
 	if len(ports) > 0 {
@@ -139,23 +139,23 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	}
 
 	r.update(func() {
-		if u.Turn == turn && isSteady() {
-			r.endTurn(u)
+		if u.OpenRestart == permit && isSteady() {
+			r.endRestart(u)
 		}
 	})
 }
 
-// endTurn marks the restart of u as finished. If the unit's files changed again during the restart, it
+// endRestart marks the restart of u as finished. If the unit's files changed again during the restart, it
 // sets u.Since to the time of that change.
 //
 // The master identifies a restart by u.Since. So the new value keeps the master's permission, and any
 // override by an administrator, from carrying over to the next restart.
-func (r *Reloader) endTurn(u *unit) {
+func (r *Reloader) endRestart(u *unit) {
 	first := slices.IndexFunc(u.Backlog, func(c change) bool { return c.Kind == kindRestart || c.Kind == kindReload })
-	if first >= 0 && u.Backlog[first].At > u.Turn.Began {
+	if first >= 0 && u.Backlog[first].At > u.OpenRestart.Began {
 		u.Since = r.cfg.Now().UTC().Add(u.Backlog[first].At - r.readClock())
 	}
-	u.Turn = nil
+	u.OpenRestart = nil
 }
 
 func (r *Reloader) listPorts(u *unit) (ports []ProbeTarget) {

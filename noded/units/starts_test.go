@@ -9,7 +9,7 @@ import (
 	"rolekey/rpc"
 )
 
-var inTurn = outcome{listed: true, pending: true, restart: true, state: active, restarts: 1}
+var withPermit = outcome{listed: true, pending: true, restart: true, state: active, restarts: 1}
 
 func (n *node) checkFailure(when string, want rpc.ServiceFailure) {
 	n.t.Helper()
@@ -70,11 +70,11 @@ func TestTurnNeedsLastingStart(t *testing.T) {
 		n.systemd.Crash(app)
 		passTime(time.Hour)
 		n.systemd.Start(app)
-		n.checkOutcome("started by root", inTurn)
+		n.checkOutcome("started by root", withPermit)
 		n.killDaemon()
 		n.startDaemon()
 		passTime(9 * time.Second)
-		n.checkOutcome("after nine seconds", inTurn)
+		n.checkOutcome("after nine seconds", withPermit)
 		passTime(2 * time.Second)
 		n.checkOutcome("after eleven", outcome{state: active, restarts: 1})
 	})

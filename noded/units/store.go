@@ -50,13 +50,13 @@ type records struct {
 // record is the part of a unit's state that is saved to disk. Its time.Duration fields are readings of
 // the monotonic clock.
 type record struct {
-	Since   time.Time     `json:"since,omitzero"` // time of the first change that the unit has not loaded
-	Backlog backlog       `json:"backlog,omitempty"`
-	Held    bool          `json:"held,omitempty"`    // set only in the saved copy, if unit.held was not 0
-	Touched time.Duration `json:"touched,omitempty"` // time of the last reload or restart; 0 once its outcome is known
-	Died    time.Duration `json:"died,omitempty"`    // when the unit was found dead after Touched; 0 if it has run since
-	Failing bool          `json:"failing,omitempty"` // the unit's starts keep failing
-	Turn    *openTurn     `json:"turn,omitempty"`
+	Since       time.Time     `json:"since,omitzero"` // time of the first change that the unit has not loaded
+	Backlog     backlog       `json:"backlog,omitempty"`
+	Held        bool          `json:"held,omitempty"`    // set only in the saved copy, if unit.held was not 0
+	Touched     time.Duration `json:"touched,omitempty"` // time of the last reload or restart; 0 once its outcome is known
+	Died        time.Duration `json:"died,omitempty"`    // when the unit was found dead after Touched; 0 if it has run since
+	Failing     bool          `json:"failing,omitempty"` // the unit's starts keep failing
+	OpenRestart *openRestart  `json:"turn,omitempty"`
 }
 
 const maxRecords = 16 << 20
@@ -118,8 +118,8 @@ func (r *Reloader) loadRecords() {
 func (r *Reloader) findLatestTime() (latest time.Duration) {
 	for _, u := range r.units {
 		latest = max(latest, u.Touched, u.Died)
-		if u.Turn != nil {
-			latest = max(latest, u.Turn.Began)
+		if u.OpenRestart != nil {
+			latest = max(latest, u.OpenRestart.Began)
 		}
 		for _, c := range u.Backlog {
 			latest = max(latest, c.At)
@@ -156,8 +156,8 @@ func (r *Reloader) moveTimes(to time.Duration) {
 		for n := range u.Backlog {
 			u.Backlog[n].At = to
 		}
-		if u.Turn != nil {
-			u.Turn.Began = r.readClock()
+		if u.OpenRestart != nil {
+			u.OpenRestart.Began = r.readClock()
 		}
 		u.Touched = 0
 		if u.Died != 0 {

@@ -78,8 +78,8 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 	for _, u := range r.units {
 		if !r.hasGrant(u, func(g *grant) bool { return g.Restart }) {
 			r.dropChanges(u, func(c change) bool { return c.Kind != kindReload })
-			if !r.isInTurn(u) {
-				u.Turn = nil
+			if !r.isRestarting(u) {
+				u.OpenRestart = nil
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func (r *Reloader) isWriting(u *unit) bool {
 }
 
 func (r *Reloader) needsRestart(u *unit) bool {
-	return r.isInTurn(u) || u.Backlog.hasKind(kindRestart) || r.isWriting(u)
+	return r.isRestarting(u) || u.Backlog.hasKind(kindRestart) || r.isWriting(u)
 }
 
 // AnnounceChanges records that the files of tracked grants are about to change. Each grant may have

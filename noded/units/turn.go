@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	askLimit    = 10 * time.Second       // timeout for asking the master for a restart turn
-	turnLife    = 10 * time.Second       // how long the master's permission for a restart stays usable
-	askPause    = 500 * time.Millisecond // initial interval between requests for a restart turn
-	maxAskPause = 5 * time.Second
+	askLimit       = 10 * time.Second       // timeout for asking the master for a restart turn
+	permitLifetime = 10 * time.Second       // how long the master's permission for a restart stays usable
+	askPause       = 500 * time.Millisecond // initial interval between requests for a restart turn
+	maxAskPause    = 5 * time.Second
 
 	// silenceTime is how long requests for a restart turn must go unanswered before the node assumes
 	// that there is no master. It grows with Config.Place, up to twice this value.
 	silenceTime = 30 * time.Second
 )
 
-// turnWait records since when, and why, the restart of a unit has been waiting.
-type turnWait struct {
+// permitWait records since when, and why, the restart of a unit has been waiting.
+type permitWait struct {
 	since       time.Time
 	silentSince time.Time // since when no master has answered; zero if the last request was answered
 	busySince   time.Time // since when systemd has been running a job for the unit; zero if it is not
@@ -32,29 +32,29 @@ type turnWait struct {
 	blocked     bool
 }
 
-// awaitTurn records why u's restart has to wait, and schedules the next attempt. Waiting is not counted
+// awaitPermit records why u's restart has to wait, and schedules the next attempt. Waiting is not counted
 // as a failure. The longer the wait has lasted, the longer the delay, up to maxAskPause.
-func (u *unit) awaitTurn(reason string, blocked bool) {
-	if u.turn.since.IsZero() {
-		u.turn.since = time.Now()
+func (u *unit) awaitPermit(reason string, blocked bool) {
+	if u.permitWait.since.IsZero() {
+		u.permitWait.since = time.Now()
 	}
-	u.turn.reason, u.turn.blocked = reason, blocked
+	u.permitWait.reason, u.permitWait.blocked = reason, blocked
 	u.restart.failures = 0
-	u.restart.next = time.Now().Add(min(max(time.Since(u.turn.since)/30, askPause), maxAskPause))
+	u.restart.next = time.Now().Add(min(max(time.Since(u.permitWait.since)/30, askPause), maxAskPause))
 }
 
-// obtainTurn asks the master once for a turn to restart u, and reports whether the restart may go
+// obtainPermit asks the master once for a turn to restart u, and reports whether the restart may go
 // ahead.
-func (r *Reloader) obtainTurn(ctx context.Context, u *unit) (ok bool) {
+func (r *Reloader) obtainPermit(ctx context.Context, u *unit) (ok bool) {
 	request := rpc.RestartTurnRequest{Unit: u.name}
 	r.update(func() {
 		request.Urgent = u.Backlog.isUrgent(r.cfg.Now())
-		u.turn.busySince = time.Time{}
+		u.permitWait.busySince = time.Time{}
 	})
 
 	asking, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	reply, err := r.cfg.AskTurn(asking, request)
+	reply, err := r.cfg.AskPermit(asking, request)
 	place := r.cfg.Place()
 
 	r.update(func() {
@@ -70,12 +70,12 @@ func (r *Reloader) obtainTurn(ctx context.Context, u *unit) (ok bool) {
 }
 
 func (u *unit) acceptAnswer(reply rpc.RestartTurnReply, refusal error) (granted bool) {
-	u.turn.silentSince = time.Time{}
+	u.permitWait.silentSince = time.Time{}
 	switch {
 	case refusal != nil:
-		u.awaitTurn("the master gives it no turn: "+safetext.Text(refusal.Error()), false)
+		u.awaitPermit("the master gives it no turn: "+safetext.Text(refusal.Error()), false)
 	case !reply.Granted:
-		u.awaitTurn(cmp.Or(safetext.Text(reply.Reason), "it waits for its turn"), reply.Blocked)
+		u.awaitPermit(cmp.Or(safetext.Text(reply.Reason), "it waits for its turn"), reply.Blocked)
 	}
 	return refusal == nil && reply.Granted
 }
@@ -84,13 +84,13 @@ func (u *unit) acceptAnswer(reply rpc.RestartTurnReply, refusal error) (granted 
 // be restarted anyway, because the master has been unresponsive for long enough and the unit's
 // certificate is about to expire.
 func (r *Reloader) handleNoMaster(u *unit, place float64, err error) (restart bool) {
-	if u.turn.silentSince.IsZero() {
-		u.turn.silentSince = time.Now()
+	if u.permitWait.silentSince.IsZero() {
+		u.permitWait.silentSince = time.Now()
 	}
-	if time.Since(u.turn.silentSince) >= time.Duration(float64(silenceTime)*(1+place)) && u.Backlog.isLastChance(r.cfg.Now(), place) {
+	if time.Since(u.permitWait.silentSince) >= time.Duration(float64(silenceTime)*(1+place)) && u.Backlog.isLastChance(r.cfg.Now(), place) {
 		r.cfg.Log.Warn("No master gives a turn, and the certificate that a unit has loaded is about to expire", zap.String("unit", u.name))
 		return true
 	}
-	u.awaitTurn("it waits for its turn, and no master answers: "+safetext.Text(err.Error()), false)
+	u.awaitPermit("it waits for its turn, and no master answers: "+safetext.Text(err.Error()), false)
 	return false
 }

@@ -31,9 +31,9 @@ type Config struct {
 	// is set: the Reloader then works without systemd.
 	Manager system.UnitManager
 
-	// AskTurn asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
+	// AskPermit asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
 	// acts as if there were no master.
-	AskTurn func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
+	AskPermit func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
 
 	// Place returns a number from 0 to 1 that differs between nodes. It staggers their restarts when no
 	// master answers. If Place is nil, 0 is used.
@@ -67,8 +67,8 @@ func (c *Config) setDefaults() {
 		c.Now = time.Now
 	}
 
-	if c.AskTurn == nil {
-		c.AskTurn = func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
+	if c.AskPermit == nil {
+		c.AskPermit = func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 			return rpc.RestartTurnReply{}, cluster.Errorf(cluster.CodeNotMaster, "no master is known")
 		}
 	}
@@ -128,7 +128,7 @@ type unit struct {
 	restartGeneration int           // generation counter; grows whenever the unit is found to need no restart
 	survived          bool          // the unit has run for cleanExitTime since its last reload or restart
 	processStarted    time.Duration // start time of the process that was last reloaded; 0 if unknown
-	turn              turnWait
+	permitWait        permitWait
 	opened            time.Duration // when one of the unit's files was last seen to be opened
 }
 

@@ -161,10 +161,10 @@ func admit(l *statetest.Lab, ca *pki.CA, i int) error {
 		}
 		*cert = der
 	}
-	do(state.KindAdmissionCreate, state.AdmissionCreate{Record: rec})
+	do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: rec})
 	n.Record, n.Incarnation = rec.ID, l.S.NextIncarnation(n.Node)
 	do(state.KindNodeAdmit, n)
-	do(state.KindAdmissionSpent, state.AdmissionSpent{ID: rec.ID, Identity: n.Identity})
+	do(state.KindJoinTokenSpent, state.JoinTokenSpent{ID: rec.ID, Identity: n.Identity})
 	op := json.RawMessage(fmt.Sprintf(`{"OP_ID":"OP_NODE_SET_PARAMS","node_name":%q,"offline":true}`, n.Name))
 	job := do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{op}, Summary: []string{"NODE_SET_PARAMS(" + string(n.Name) + ")"}}).JobID
 	end := state.JobUpdate{

@@ -103,7 +103,7 @@ func TestPageWithoutMaster(t *testing.T) {
 func crowd(t *testing.T) string {
 	s := statuspage.Status{
 		Now: time.Now(), Cluster: "lab.test", Self: "node1.lab.test", Master: &statuspage.Place{Name: "node1.lab.test"}, Leads: true,
-		Level: statuspage.LevelError, Headline: "node501.lab.test does not answer.", Map: statuspage.Spread{Version: "1.1000", Have: 999, Of: 1000},
+		Level: statuspage.LevelError, Headline: "node501.lab.test does not answer.", Map: statuspage.Propagation{Version: "1.1000", Have: 999, Of: 1000},
 		Problems: []statuspage.Problem{{Level: statuspage.LevelError, Text: "node501.lab.test does not answer."}}, Jobs: []statuspage.Job{}, Grants: []statuspage.Grant{},
 		People: []statuspage.Person{}, Connections: &statuspage.Connections{
 			List: []statuspage.Connection{{Node: "node2.lab.test", Who: "person alice", From: "192.0.2.7", Since: time.Now()}}, Unknown: []cluster.Name{"node501.lab.test"},

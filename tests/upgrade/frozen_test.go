@@ -194,7 +194,7 @@ func (f *frozen) checkReports() {
 	for _, j := range s.Jobs {
 		jobs = append(jobs, fmt.Sprintln(j.ID, j.Status))
 	}
-	for _, record := range s.Admissions {
+	for _, record := range s.JoinTokens {
 		if record.State == pki.RecordOpen {
 			tokens = append(tokens, string(record.Name))
 		}

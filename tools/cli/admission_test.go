@@ -44,7 +44,7 @@ func TestAddWithWishes(t *testing.T) {
 	m := master(t, 1)
 	m.want(Node, "add", "-s", "10.78.0.2", "--node-parameters", "ssh_port=2222", "--master-capable=no", "--vm-capable=no", "node2.lab.test")
 	s, _ := m.b.State()
-	rec := s.LiveAdmissions(m.b.Now())[0]
+	rec := s.LiveJoinTokens(m.b.Now())[0]
 	if rec.Secondary.String() != "10.78.0.2" || rec.SSHPort != 2222 || *rec.MasterCapable || *rec.VMCapable {
 		t.Errorf("%+v", rec)
 	}
@@ -75,7 +75,7 @@ func TestReadd(t *testing.T) {
 		t.Errorf("opcode: %v", op)
 	}
 	s, _ := m.b.State()
-	if rec := s.LiveAdmissions(m.b.Now())[0]; rec.Node != statetest.ID(2) {
+	if rec := s.LiveJoinTokens(m.b.Now())[0]; rec.Node != statetest.ID(2) {
 		t.Errorf("the string is for node %s", rec.Node)
 	}
 }

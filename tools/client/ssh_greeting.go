@@ -38,14 +38,14 @@ type greeting struct {
 	// Candidates lists the master candidates. It is set only if this node is one of them.
 	Candidates []cluster.Name `json:"candidates,omitempty"`
 
-	// InOffice is true if the caller should send its API requests to this node. Normally that means
+	// IsMaster is true if the caller should send its API requests to this node. Normally that means
 	// that this node is the working master: it is the raft leader, and the candidate map lists it as
 	// the master.
 	//
 	// There is one other case. Problems with the voters' clocks or disks can leave the cluster without
-	// a master. A candidate then sets InOffice too, so that it can answer the requests with an error
+	// a master. A candidate then sets IsMaster too, so that it can answer the requests with an error
 	// that explains the problem (see isElectionUseless).
-	InOffice bool `json:"in_office"`
+	IsMaster bool `json:"in_office"`
 
 	// Problem is the error that prevented the node from filling in the greeting, if any.
 	Problem string `json:"problem,omitempty"`
@@ -90,9 +90,9 @@ func inspectNode(ctx context.Context, here *Client) (greeting, error) {
 
 	g.Candidates = info.Rolekey.Candidates
 	g.BesideGaneti = info.Rolekey.Ganeti != ""
-	g.InOffice = info.Rolekey.Ready && s.Master == s.Name
+	g.IsMaster = info.Rolekey.Ready && s.Master == s.Name
 	if !info.Rolekey.Ready {
-		g.InOffice = isElectionUseless(ctx, here)
+		g.IsMaster = isElectionUseless(ctx, here)
 	}
 	return g, nil
 }

@@ -140,7 +140,7 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 	if err != nil {
 		return g, nil, err
 	}
-	if err = l.checkGreeting(to.host, g); err != nil || !g.InOffice {
+	if err = l.checkGreeting(to.host, g); err != nil || !g.IsMaster {
 		_ = s.Close() // on a node that is not the master, the remote command has already exited
 		return g, nil, err
 	}

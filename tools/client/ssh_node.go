@@ -29,7 +29,7 @@ func NewFromNode(here *Client, route RouteFunc) *Link {
 func (n nodeSearch) findMaster(ctx context.Context) (net.Conn, error) {
 	own, err := inspectNode(ctx, n.here)
 	switch {
-	case err != nil, own.InOffice:
+	case err != nil, own.IsMaster:
 		// Use the local masterd if this node is the master. Do so also if noded could not be asked,
 		// since masterd itself will then say whether it is the master.
 		return n.dialHere(ctx)

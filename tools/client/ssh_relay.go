@@ -67,21 +67,21 @@ func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 }
 
 // openMasterd returns the greeting that describes this node, and a connection to the local masterd. The
-// connection is nil unless the greeting's InOffice field is true, meaning that the node accepts the
+// connection is nil unless the greeting's IsMaster field is true, meaning that the node accepts the
 // caller's requests.
 func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 	g, err := inspectNode(ctx, New(r.Layout))
 	if err != nil {
 		return greeting{Problem: err.Error()}, nil
 	}
-	if !g.InOffice || (!r.Cluster.IsZero() && g.Cluster != r.Cluster) {
-		g.InOffice = false
+	if !g.IsMaster || (!r.Cluster.IsZero() && g.Cluster != r.Cluster) {
+		g.IsMaster = false
 		return g, nil
 	}
 
 	masterd, err := DialDaemon(ctx, r.Layout.MasterdSock())
 	if err != nil {
-		g.InOffice = false
+		g.IsMaster = false
 		return g, nil
 	}
 	return g, masterd

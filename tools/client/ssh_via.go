@@ -164,7 +164,7 @@ func (v *viaSearch) recordGreeting(host string, g greeting) {
 	if len(g.Candidates) > 0 {
 		v.candidates = g.Candidates
 	}
-	if g.InOffice {
+	if g.IsMaster {
 		v.last = host
 	}
 }

@@ -171,15 +171,15 @@ const (
 	// revocation.
 	JobCanceled Act = "job_canceled"
 	// A join token was created.
-	AdmissionCreated Act = "admission_created"
+	JoinTokenCreated Act = "admission_created"
 	// A machine presented a valid join token and became a node.
-	AdmissionUsed Act = "admission_used"
+	JoinTokenUsed Act = "admission_used"
 	// A new node used its certificate for the first time, which makes its join token invalid.
-	AdmissionSpent Act = "admission_spent"
+	JoinTokenSpent Act = "admission_spent"
 	// A machine was not allowed to join. "target" is the name that it claimed.
-	AdmissionRefused Act = "admission_refused"
+	JoinTokenRefused Act = "admission_refused"
 	// A join token was revoked.
-	AdmissionRevoked Act = "admission_revoked"
+	JoinTokenRevoked Act = "admission_revoked"
 	// The remote API received a request for a change, or it refused a read-only request. "op" is the HTTP
 	// method, and "target" the path. The lines with the same request_id show the result of the change.
 	RAPICalled Act = "rapi_called"

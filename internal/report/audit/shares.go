@@ -23,7 +23,7 @@ const (
 // byPeers lists the kinds of events that remote peers can trigger at any time. They are rate-limited
 // whatever their outcome.
 var byPeers = map[Act]bool{
-	RPCRefused: true, AdmissionRefused: true, SignRefused: true, TermRefused: true,
+	RPCRefused: true, JoinTokenRefused: true, SignRefused: true, TermRefused: true,
 	LogRefused: true, HostKeysRefused: true, GrantsRefused: true, ExpiredRenewed: true,
 }
 

@@ -18,7 +18,7 @@ func refusal(act Act, remote string) Event {
 // TestStrangersAreLimited: clients without a login cannot fill the disk, on any port, and
 // cannot displace each other's lines. The log says how many more there were.
 func TestStrangersAreLimited(t *testing.T) {
-	for _, act := range []Act{RPCRefused, RAPICalled, AdmissionRefused, "an act of tomorrow"} {
+	for _, act := range []Act{RPCRefused, RAPICalled, JoinTokenRefused, "an act of tomorrow"} {
 		synctest.Test(t, func(t *testing.T) {
 			d := new(disk)
 			l := start(t, Config{Path: "x", open: d.open})

@@ -43,8 +43,8 @@ type Log struct {
 
 // file is the current file of a log, or a rotated one.
 type file struct {
-	stamp     string // the number or date in the name, such as ".2" or "-20270301"; empty for the current file
-	extension string // the compressor's extension, such as ".gz"
+	rotationSuffix string // the number or date in the name, such as ".2" or "-20270301"; empty for the current file
+	extension      string // the compressor's extension, such as ".gz"
 
 	handle *os.File // nil if the file cannot be read
 	size   int64    // the size when the file was opened; later lines are not read
@@ -149,7 +149,7 @@ func listFiles(path string) (map[string]fs.FileInfo, error) {
 func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
 	f := &file{}
 	if parts := rotatedSuffix().FindStringSubmatch(suffix); parts != nil {
-		f.stamp = parts[1]
+		f.rotationSuffix = parts[1]
 		f.extension = parts[2]
 	}
 	if listed == nil || !listed.Mode().IsRegular() || (f.extension != "" && f.extension != ".gz") {
@@ -189,7 +189,7 @@ func closeFiles(files ...*file) {
 
 // number returns N for a file whose name ends in ".N", and 0 for the current file and for a name with a date.
 func (f *file) number() int64 {
-	digits, ok := strings.CutPrefix(f.stamp, ".")
+	digits, ok := strings.CutPrefix(f.rotationSuffix, ".")
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil || n > maxFiles {
 		return 0
@@ -203,7 +203,7 @@ func compareNames(a, b *file) int {
 	const current = "~" // sorts after every stamp
 	return cmp.Or(
 		cmp.Compare(b.number(), a.number()),
-		cmp.Compare(cmp.Or(a.stamp, current), cmp.Or(b.stamp, current)),
+		cmp.Compare(cmp.Or(a.rotationSuffix, current), cmp.Or(b.rotationSuffix, current)),
 		cmp.Compare(a.extension, b.extension),
 	)
 }
@@ -211,7 +211,7 @@ func compareNames(a, b *file) int {
 // isCopyOf reports whether f is the file into which logrotate is compressing plain. Both exist until it has
 // finished.
 func (f *file) isCopyOf(plain *file) bool {
-	return f.stamp == plain.stamp && plain.extension == "" && (f.first.IsZero() || f.first.Equal(plain.first))
+	return f.rotationSuffix == plain.rotationSuffix && plain.extension == "" && (f.first.IsZero() || f.first.Equal(plain.first))
 }
 
 // countMissing sets missingAfter in files, which must be sorted by compareNames.
@@ -219,7 +219,7 @@ func countMissing(files []*file) {
 	for i, f := range files {
 		if i+1 < len(files) {
 			f.missingAfter = max(0, f.number()-files[i+1].number()-1)
-		} else if f.stamp != "" {
+		} else if f.rotationSuffix != "" {
 			f.missingAfter = max(1, f.number()) // the current file is missing, too
 		}
 	}
@@ -229,7 +229,7 @@ func countMissing(files []*file) {
 // somebody has changed logrotate's option dateext.
 func orderNamings(files []*file) {
 	dated := slices.IndexFunc(files, func(f *file) bool { return f.number() == 0 })
-	end := slices.IndexFunc(files, func(f *file) bool { return f.stamp == "" })
+	end := slices.IndexFunc(files, func(f *file) bool { return f.rotationSuffix == "" })
 	if end < 0 {
 		end = len(files)
 	}

@@ -74,7 +74,7 @@ func (r *reader) readLines(ctx context.Context, f *file, limit int64, visit func
 			return err
 		case isTooLong:
 			text = nil
-		case isLast && (len(text) == 0 || (f.stamp == "" && !json.Valid(text))):
+		case isLast && (len(text) == 0 || (f.rotationSuffix == "" && !json.Valid(text))):
 			return nil // the daemon may still be writing the last line of the current file
 		}
 

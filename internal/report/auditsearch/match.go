@@ -73,7 +73,7 @@ func hasText(values audit.Values, text string) bool {
 const teamJob = "CLUSTER_ADMIN_APPLY"
 
 // sideEffectActs lists the acts, other than those of jobs, that can be side effects.
-var sideEffectActs = []audit.Act{audit.KeyLineDisabled, audit.ProcessesEnded, audit.AdmissionRevoked}
+var sideEffectActs = []audit.Act{audit.KeyLineDisabled, audit.ProcessesEnded, audit.JoinTokenRevoked}
 
 // isSideEffect reports whether l can be part of a change to a person's access without naming that person. It
 // matches the person if a line of the same request in the same log names the person.

@@ -40,9 +40,9 @@ type Backup struct {
 	Node  cluster.Name `json:"node,omitempty"`
 	Newer []KeyKind    `json:"newer,omitempty"` // kinds of keys that have changed since the backup
 
-	// AuthorityChanges is the number of maps since the backup that changed the map's signing authority,
+	// SignerChanges is the number of maps since the backup that changed the map's signing authority,
 	// such as the set of voters. A restore must verify these maps one by one.
-	AuthorityChanges int `json:"authority_changes,omitempty"`
+	SignerChanges int `json:"authority_changes,omitempty"`
 
 	// UnknownOn lists the candidates whose last backup is unknown. They may have made a more recent
 	// backup.

@@ -335,9 +335,9 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	return claim + ": " + e.Detail + "." + until + " To close it: " + e.Remedy
 }
 
-// AppendDoubt appends to detail the reason why the entry's expiry time is unknown. It returns detail
+// AppendUncertainty appends to detail the reason why the entry's expiry time is unknown. It returns detail
 // unchanged if e.EndUnknown is empty.
-func (e Entry) AppendDoubt(detail string) string {
+func (e Entry) AppendUncertainty(detail string) string {
 	if e.EndUnknown == "" {
 		return detail
 	}

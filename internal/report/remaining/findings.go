@@ -136,7 +136,7 @@ func (e Entry) listSubjects() (subjects []finding.Subject) {
 	if e.Brief != nil {
 		e.Detail = *e.Brief
 	}
-	e.Detail = e.AppendDoubt(e.Detail)
+	e.Detail = e.AppendUncertainty(e.Detail)
 
 	holder := finding.Subject{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}
 	if e.Holder.Kind == Node || e.Holder.Kind == Cluster {

@@ -1,16 +1,16 @@
 package remaining
 
-// LevelSightings is the lowest feature level at which the cluster state stores the remaining access
-// that each machine has reported (see [Sighting]).
-const LevelSightings = 11
+// LevelReportedAccess is the lowest feature level at which the cluster state stores the remaining access
+// that each machine has reported (see [ReportedAccess]).
+const LevelReportedAccess = 11
 
-// MaxSightings is the maximum number of [Sighting] records that are kept for one machine.
-const MaxSightings = 64
+// MaxReportedAccess is the maximum number of [ReportedAccess] records that are kept for one machine.
+const MaxReportedAccess = 64
 
-// Sighting records a node's report that a revoked credential may still work. It covers only access that
+// ReportedAccess records a node's report that a revoked credential may still work. It covers only access that
 // a new candidate map cannot end, such as an authorized_keys line that Rolekey did not write. The
 // master keeps a sighting until the same check runs again on that node and finds nothing.
-type Sighting struct {
+type ReportedAccess struct {
 	// Key is the fingerprint of the SSH key concerned. It is empty if Reason is OtherSource or Unknown.
 	// Here, Unknown means that an account other than root has a connection, and the key of that
 	// connection was not identified.
@@ -26,7 +26,7 @@ type Sighting struct {
 
 // Matches reports whether s and other describe the same access. It ignores Detail, whose wording may
 // change between reports.
-func (s Sighting) Matches(other Sighting) bool {
+func (s ReportedAccess) Matches(other ReportedAccess) bool {
 	other.Detail = s.Detail
 	return s == other
 }

@@ -26,7 +26,7 @@ func TestParseLinesOfJobs(t *testing.T) {
 		if text, ok := ParseResultLine(line); ok {
 			got += "result|" + text
 		}
-		if offline, ok := ParseSpread(line); ok {
+		if offline, ok := ParsePropagation(line); ok {
 			got += "spread|" + offline
 		}
 		if got != want {

@@ -14,7 +14,7 @@ func TestFormsOfJobs(t *testing.T) {
 		{FormatJobLine(lost, "text"), " - WARNING: With this change, node n deletes files: why"},
 		{FormatIncompletePerson("bob"), "person bob"},
 		{FormatCanceledBy(7), " - WARNING: Job 7, a revocation by root on the master, has canceled this job"},
-		{FormatSpread(1, 2) + FormatLateNode("n", "", "", "bounds"), "effective on 1 of 2 nodes; n unreachable, bounds"},
+		{FormatPropagation(1, 2) + FormatLateNode("n", "", "", "bounds"), "effective on 1 of 2 nodes; n unreachable, bounds"},
 		{TrimNotePrefix("warning: text"), "text"},
 	} {
 		if c[0] != c[1] {

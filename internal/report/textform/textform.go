@@ -150,9 +150,11 @@ func FormatCanceledBy(revocation int64) string {
 	return fmt.Sprintf(" - WARNING: Job %d, a revocation by root on the master, has canceled this job", revocation)
 }
 
-// FormatSpread returns the beginning of the progress line that says on how many nodes a change has
+// FormatPropagation returns the beginning of the progress line that says on how many nodes a change has
 // taken effect.
-func FormatSpread(done, all int) string { return fmt.Sprintf("effective on %d of %d nodes", done, all) }
+func FormatPropagation(done, all int) string {
+	return fmt.Sprintf("effective on %d of %d nodes", done, all)
+}
 
 // FormatLateNode returns the clause that is appended to an "effective on ..." progress line for a node
 // that has not applied the change.
@@ -219,9 +221,9 @@ func ParseResultLine(line string) (string, bool) {
 	return strings.TrimPrefix(line, " - "), ok
 }
 
-// ParseSpread reports whether line is an "effective on N of M nodes" progress line. If so, it also
+// ParsePropagation reports whether line is an "effective on N of M nodes" progress line. If so, it also
 // returns the line's list of offline nodes, which may be empty.
-func ParseSpread(line string) (offline string, ok bool) {
+func ParsePropagation(line string) (offline string, ok bool) {
 	if !strings.HasPrefix(line, "effective on ") {
 		return "", false
 	}

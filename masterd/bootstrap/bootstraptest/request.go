@@ -62,14 +62,14 @@ func Request(t *testing.T) *rpc.BootstrapRequest {
 // noded would report to masterd.
 func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 	t.Helper()
-	return Found(t, at, Request(t))
+	return CreateCluster(t, at, Request(t))
 }
 
-// Found bootstraps the cluster that r describes, and returns the view of that cluster which noded would
+// CreateCluster bootstraps the cluster that r describes, and returns the view of that cluster which noded would
 // report to masterd.
-func Found(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
+func CreateCluster(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
-	reply, err := bootstrap.Found(at, vault.New(vault.LockConfig{Paths: at}), r)
+	reply, err := bootstrap.Run(at, vault.New(vault.LockConfig{Paths: at}), r)
 	if err != nil {
 		t.Fatal(err)
 	}

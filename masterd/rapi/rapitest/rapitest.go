@@ -160,8 +160,8 @@ func (b *Backend) Ready() error {
 	return b.readyErr
 }
 
-// CheckOffice implements rapi.Backend. It returns the same error as Ready.
-func (b *Backend) CheckOffice(context.Context) error { return b.Ready() }
+// CheckIsMaster implements rapi.Backend. It returns the same error as Ready.
+func (b *Backend) CheckIsMaster(context.Context) error { return b.Ready() }
 
 // Submit implements rapi.Backend.
 func (b *Backend) Submit(_ context.Context, ops []json.RawMessage, summary []string, actor, request string) (int64, error) {
@@ -244,7 +244,7 @@ func (b *Backend) Admit(_ context.Context, spec rapi.AdmitSpec) (rapi.AdmitResul
 		return rapi.AdmitResult{}, err
 	}
 
-	if _, err := b.try(state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}); err != nil {
+	if _, err := b.try(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: rec}); err != nil {
 		return rapi.AdmitResult{}, err
 	}
 
@@ -260,9 +260,9 @@ func (b *Backend) Admit(_ context.Context, spec rapi.AdmitSpec) (rapi.AdmitResul
 	return rapi.AdmitResult{Token: token, Record: rec}, err
 }
 
-// RevokeAdmission implements rapi.Backend.
-func (b *Backend) RevokeAdmission(_ context.Context, id cluster.UUID, _, _ string) error {
-	_, err := b.try(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: id})
+// RevokeJoinToken implements rapi.Backend.
+func (b *Backend) RevokeJoinToken(_ context.Context, id cluster.UUID, _, _ string) error {
+	_, err := b.try(state.KindJoinTokenRevoke, state.JoinTokenRevoke{ID: id})
 	return err
 }
 

@@ -76,9 +76,9 @@ type AdministratorCert struct {
 	// The person had fetched those service certificates with the old client certificate.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`
 
-	// Ended is set if the new certificate's lower permission ends the person's join tokens or API user, or
+	// Expired is set if the new certificate's lower permission ends the person's join tokens or API user, or
 	// leaves a password that the person has set.
-	Ended finding.List `json:"ended,omitempty"`
+	Expired finding.List `json:"ended,omitempty"`
 }
 
 // AdministratorAccess is the body of a request to change a person's access. An absent field leaves the

@@ -139,7 +139,7 @@ type GrantsStatus struct {
 type NodeGrants struct {
 	Node     string     `json:"node"`
 	Error    string     `json:"error,omitempty"` // why the node's report could not be fetched
-	Ends     *time.Time `json:"ends"`            // latest expiry of the service certificates issued to the node
+	Expires  *time.Time `json:"ends"`            // latest expiry of the service certificates issued to the node
 	Withheld []string   `json:"withheld"`        // grants that await the administrator's confirmation
 
 	// Held is true if, after a cluster recovery, the node keeps its existing files until the
@@ -164,7 +164,7 @@ const (
 type GrantState struct {
 	Name    string     `json:"name"`
 	Status  string     `json:"status"`
-	Ends    *time.Time `json:"ends"` // expiry of the grant's certificate
+	Expires *time.Time `json:"ends"` // expiry of the grant's certificate
 	Renews  *time.Time `json:"renews"`
 	Serial  string     `json:"serial,omitempty"`
 	Problem string     `json:"problem,omitempty"`

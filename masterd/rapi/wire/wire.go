@@ -310,7 +310,7 @@ type Admit struct {
 // Admitted is the response to Admit. It contains the join token, which cannot be retrieved again.
 type Admitted struct {
 	Token     string       `json:"token"`
-	Admission Admission    `json:"admission"`
+	JoinToken JoinToken    `json:"admission"`
 	Outlook   VoterOutlook `json:"outlook"`
 
 	// WasScoped is true if an administrator who is limited to some nodes once had access to a node of
@@ -328,8 +328,8 @@ type VoterOutlook struct {
 	Policy       cluster.Policy `json:"policy"`
 }
 
-// Admission is the master's record of a join token.
-type Admission struct {
+// JoinToken is the master's record of a join token.
+type JoinToken struct {
 	ID        cluster.UUID   `json:"id"`
 	Name      cluster.Name   `json:"name"`
 	Node      cluster.NodeID `json:"node"`

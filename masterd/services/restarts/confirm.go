@@ -177,10 +177,10 @@ func (s Service) IsLoading() bool {
 		slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual })
 }
 
-// isCheckInDoubt reports whether a TLS handshake with the grant's check address was inconclusive. In
+// isCheckUncertain reports whether a TLS handshake with the grant's check address was inconclusive. In
 // that case, the port may be serving other files even if the unit was started with the newest ones. A
 // port that answers without TLS does not count as inconclusive.
-func (s Service) isCheckInDoubt() bool {
+func (s Service) isCheckUncertain() bool {
 	files := s.findFiles()
 	answersWithoutTLS := files.Unchecked != "" && !files.Unanswered
 	return s.Item.Check != "" && s.JudgePresented() == PresentsUnknown && !answersWithoutTLS
@@ -198,7 +198,7 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 		return grants.EvidenceStopped
 	case unit.State == rpc.ServiceUnknown: // the unit may have failed, and another process may answer the handshake
 		return grants.EvidenceUnconfirmed
-	case len(s.listUnconfirmed(g)) > 0 || s.isCheckInDoubt() || s.mayLackRevocation(g):
+	case len(s.listUnconfirmed(g)) > 0 || s.isCheckUncertain() || s.mayLackRevocation(g):
 		return grants.EvidenceUnconfirmed
 	case s.Item.Unit() == "":
 		return ""

@@ -10,7 +10,7 @@ func (s Service) FindIssueInUse() uint64 {
 	switch {
 	case s.JudgePresented() != PresentsUnknown:
 		return s.Node.FindIssue(s.Item.Name, files.Presented)
-	case s.HasFiles() && s.HasStartedWith(grants.PartCertificate) && !s.isCheckInDoubt():
+	case s.HasFiles() && s.HasStartedWith(grants.PartCertificate) && !s.isCheckUncertain():
 		return s.Node.FindIssue(s.Item.Name, files.Serial)
 	}
 	return 0

@@ -97,10 +97,10 @@ func (s *simulation) step() {
 		s.allow()
 		s.waived = true
 	case kind == 19:
-		s.Now = s.Now.Add(time.Duration(s.random(int(TurnLimit/time.Second)*2)) * time.Second)
+		s.Now = s.Now.Add(time.Duration(s.random(int(PermitLimit/time.Second)*2)) * time.Second)
 	}
 	for i := range s.units { // systemd ends every restart within the limit
-		for u := &s.units[i]; !u.began.IsZero() && s.Now.Sub(u.began) > TurnLimit-5*time.Second; {
+		for u := &s.units[i]; !u.began.IsZero() && s.Now.Sub(u.began) > PermitLimit-5*time.Second; {
 			s.advance(i)
 		}
 	}

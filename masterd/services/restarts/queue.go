@@ -9,10 +9,10 @@ import (
 )
 
 // Permissions to restart a unit (turns) are rate-limited, because each one costs a raft commit. A node
-// may get a burst of spareTurns turns for a unit, and then one per turnInterval.
+// may get a burst of sparePermits turns for a unit, and then one per permitInterval.
 const (
-	spareTurns   = 20
-	turnInterval = 30 * time.Second
+	sparePermits   = 20
+	permitInterval = 30 * time.Second
 )
 
 // urgentRequestTTL is how long an urgent restart request stays in effect after the node last repeated it.
@@ -22,7 +22,7 @@ const urgentRequestTTL = 2 * time.Minute
 // it, so a new master starts with an empty Queue.
 type Queue struct {
 	// paidUntil implements the rate limit for restarts. Whenever a node gets permission to restart the
-	// unit, the node's entry moves forward by turnInterval.
+	// unit, the node's entry moves forward by permitInterval.
 	paidUntil map[cluster.NodeID]time.Time
 
 	holder cluster.NodeID // the node whose restart turn the urgent requests are waiting for
@@ -34,13 +34,13 @@ type Queue struct {
 func (q *Queue) IsExhausted(node cluster.NodeID, now time.Time) bool {
 	ahead := q.paidUntil[node].Sub(now)
 	// A value above the upper bound means that the clock was set back, and must not block the node.
-	return ahead > (spareTurns-1)*turnInterval && ahead <= spareTurns*turnInterval
+	return ahead > (sparePermits-1)*permitInterval && ahead <= sparePermits*permitInterval
 }
 
-// NoteTurn counts a granted restart turn against node's rate limit.
-func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
+// NotePermit counts a granted restart turn against node's rate limit.
+func (q *Queue) NotePermit(node cluster.NodeID, now time.Time) {
 	maps.DeleteFunc(q.paidUntil, func(_ cluster.NodeID, t time.Time) bool {
-		return !t.After(now) || t.Sub(now) > spareTurns*turnInterval
+		return !t.After(now) || t.Sub(now) > sparePermits*permitInterval
 	})
 	if q.paidUntil == nil {
 		q.paidUntil = map[cluster.NodeID]time.Time{}
@@ -49,21 +49,21 @@ func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
 	if !ok {
 		from = now
 	}
-	q.paidUntil[node] = from.Add(turnInterval)
+	q.paidUntil[node] = from.Add(permitInterval)
 }
 
 // NoteRequest records that node has asked for permission to restart the unit, and returns the Request
 // to pass to Situation.Decide. turn is the unit's current restart turn.
-func (q *Queue) NoteRequest(turn state.RestartTurn, node cluster.NodeID, urgent bool, now time.Time) Request {
-	if q.holder != turn.Node || now.Sub(q.last).Abs() > urgentRequestTTL {
-		q.holder = turn.Node
+func (q *Queue) NoteRequest(permit state.RestartPermit, node cluster.NodeID, urgent bool, now time.Time) Request {
+	if q.holder != permit.Node || now.Sub(q.last).Abs() > urgentRequestTTL {
+		q.holder = permit.Node
 		q.first = time.Time{}
 	}
-	if urgent && node != turn.Node {
+	if urgent && node != permit.Node {
 		q.last = now
 		if q.first.IsZero() {
 			q.first = now
 		}
 	}
-	return Request{Node: node, Urgent: urgent, Contested: !q.first.IsZero() && now.Sub(q.first) >= TurnLimit}
+	return Request{Node: node, Urgent: urgent, Contested: !q.first.IsZero() && now.Sub(q.first) >= PermitLimit}
 }

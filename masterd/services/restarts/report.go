@@ -63,7 +63,7 @@ func (s Status) isUnknown() bool { return s.State != rpc.ServiceActive && !s.isD
 // isUsing reports whether a node with status s may still be performing the restart that t permits. The
 // permission t covers a single restart. If another restart has become necessary since, the node needs a
 // new permission.
-func (s Status) isUsing(t state.RestartTurn) bool {
+func (s Status) isUsing(t state.RestartPermit) bool {
 	if s.State == rpc.ServiceActive {
 		return s.Due && (s.Since == t.Due || t.Due == 0)
 	}

@@ -20,9 +20,9 @@ import (
 	"rolekey/rpc"
 )
 
-// TurnLimit is how long a restart may take before the unit is treated as down on the restarting node.
+// PermitLimit is how long a restart may take before the unit is treated as down on the restarting node.
 // By default, systemd gives a unit 90 seconds to stop and another 90 to start.
-const TurnLimit = 4 * time.Minute
+const PermitLimit = 4 * time.Minute
 
 // Situation holds the inputs for deciding which node may restart one unit.
 type Situation struct {
@@ -41,12 +41,12 @@ type Request struct {
 	Urgent bool
 
 	// Contested is set if one node holds the permission to restart the unit, and has kept an urgent
-	// request waiting for at least TurnLimit. The holder is then refused a new permission, so that it
+	// request waiting for at least PermitLimit. The holder is then refused a new permission, so that it
 	// cannot reset its timeout indefinitely.
 	Contested bool
 }
 
-func (s Situation) findTurn() state.RestartTurn { return s.State.FindRestarts(s.Unit).Turn }
+func (s Situation) findPermit() state.RestartPermit { return s.State.FindRestarts(s.Unit).Permit }
 
 // isMember reports whether node id has a grant for the unit. This includes grants that only reload the
 // unit, because that node still runs an instance of the same service. Offline nodes have no grants.
@@ -57,9 +57,9 @@ func (s Situation) isMember(id cluster.NodeID) bool {
 func (s Situation) isOffline(id cluster.NodeID) bool { return s.State.IsOfflineMember(id, s.Unit) }
 
 // ListHolder returns the node that holds the unit's restart turn, or nil if there is no unexpired turn.
-// CheckTurn needs this node's report.
+// CheckPermit needs this node's report.
 func (s Situation) ListHolder() []cluster.NodeID {
-	if t := s.findTurn(); s.State.Node(t.Node) != nil && s.Now.Sub(t.Since).Abs() < TurnLimit {
+	if t := s.findPermit(); s.State.Node(t.Node) != nil && s.Now.Sub(t.Since).Abs() < PermitLimit {
 		return []cluster.NodeID{t.Node}
 	}
 	return nil
@@ -76,12 +76,12 @@ func (s Situation) ListNodes() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// CheckTurn refuses a restart request while another node may be restarting the unit. This applies even
+// CheckPermit refuses a restart request while another node may be restarting the unit. This applies even
 // to urgent requests, and in spite of an administrator's override.
-func (s Situation) CheckTurn(r Request) (refusal rpc.RestartTurnReply, refused bool) {
+func (s Situation) CheckPermit(r Request) (refusal rpc.RestartTurnReply, refused bool) {
 	holder := s.ListHolder()
 	switch {
-	case s.findTurn().Node == r.Node:
+	case s.findPermit().Node == r.Node:
 		return rpc.RestartTurnReply{Reason: "the restart on another node is urgent"}, r.Contested
 	case len(holder) == 0:
 		return refusal, false
@@ -93,16 +93,16 @@ func (s Situation) CheckTurn(r Request) (refusal rpc.RestartTurnReply, refused b
 		// Wait for the node that holds the restart turn only if it still has a grant for the unit. A
 		// node that has lost the grant or is offline may never answer.
 		return s.refuseFor(holder), s.isMember(holder[0])
-	case status.isUsing(s.findTurn()):
+	case status.isUsing(s.findPermit()):
 		return rpc.RestartTurnReply{Reason: fmt.Sprintf("%s has the turn", s.State.NameOf(holder[0]))}, true
 	}
 	return refusal, false
 }
 
 // Decide grants or refuses a request to restart the unit. If the request is granted, the caller must
-// commit the restart turn (see PlanTurn) before it replies to the node.
+// commit the restart turn (see PlanPermit) before it replies to the node.
 func (s Situation) Decide(r Request) rpc.RestartTurnReply {
-	if refusal, refused := s.CheckTurn(r); refused {
+	if refusal, refused := s.CheckPermit(r); refused {
 		return refusal
 	}
 	// Restarting a unit that is already down cannot reduce availability. The restart may even be what
@@ -137,9 +137,9 @@ func (s Situation) IsBlocked(node cluster.NodeID) bool {
 	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
 }
 
-// PlanTurn returns the raft command that gives node the turn to restart the unit.
-func (s Situation) PlanTurn(node cluster.NodeID) state.RestartTurnChange {
-	return state.RestartTurnChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findTurn().Number}
+// PlanPermit returns the raft command that gives node the turn to restart the unit.
+func (s Situation) PlanPermit(node cluster.NodeID) state.RestartPermitChange {
+	return state.RestartPermitChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findPermit().Number}
 }
 
 // listObstacles returns the nodes that keep other nodes from restarting the unit. A node is listed if
@@ -148,10 +148,10 @@ func (s Situation) PlanTurn(node cluster.NodeID) state.RestartTurnChange {
 // An offline node is listed if it would run the unit when online. Such a node has lost the files of its
 // grants, so the service is already missing that instance.
 func (s Situation) listObstacles() (nodes []cluster.NodeID) {
-	turn := s.findTurn()
+	permit := s.findPermit()
 	for _, n := range s.State.SortedNodes() {
 		status := s.Seen[n.UUID]
-		unfinished := n.UUID == turn.Node && status.Restart && status.Since == turn.Due
+		unfinished := n.UUID == permit.Node && status.Restart && status.Since == permit.Due
 		if s.isOffline(n.UUID) || (s.isMember(n.UUID) && (status.State != rpc.ServiceActive || unfinished)) {
 			nodes = append(nodes, n.UUID)
 		}
@@ -219,7 +219,7 @@ func AdviseOverride(unit string) finding.Remedy {
 // from its restart still stops the remaining restarts.
 func (s Situation) PlanOverride() (o state.RestartOverride) {
 	obstacles := s.listObstacles()
-	if holder := s.ListHolder(); len(holder) > 0 && s.Seen[holder[0]].isUsing(s.findTurn()) {
+	if holder := s.ListHolder(); len(holder) > 0 && s.Seen[holder[0]].isUsing(s.findPermit()) {
 		// Do not override the node that is restarting the unit right now, since it has not failed.
 		obstacles = slices.DeleteFunc(obstacles, func(id cluster.NodeID) bool { return id == holder[0] })
 	}

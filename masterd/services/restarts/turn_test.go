@@ -57,7 +57,7 @@ func (w *world) observe() Situation {
 func (w *world) ask(r Request) rpc.RestartTurnReply {
 	reply := w.observe().Decide(r)
 	if reply.Granted {
-		w.Do(state.KindRestartTurn, w.observe().PlanTurn(r.Node))
+		w.Do(state.KindRestartPermit, w.observe().PlanPermit(r.Node))
 	}
 	return reply
 }
@@ -73,7 +73,7 @@ func (w *world) allow() {
 	w.Do(state.KindRestartOverride, state.RestartOverrideChange{Unit: etcd, Override: w.observe().PlanOverride()})
 }
 
-func (w *world) passLimit() { w.Now = w.Now.Add(TurnLimit) }
+func (w *world) passLimit() { w.Now = w.Now.Add(PermitLimit) }
 
 func (w *world) untag(i int) {
 	w.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(i), DelTags: []string{"a"}})
@@ -181,15 +181,15 @@ func TestReadStatus(t *testing.T) {
 
 func TestQueueLimitsTurns(t *testing.T) {
 	var q Queue
-	node, now, turns := statetest.ID(1), statetest.Epoch, 0
+	node, now, permits := statetest.ID(1), statetest.Epoch, 0
 	for end := now.Add(time.Hour); now.Before(end); now = now.Add(100 * time.Millisecond) {
 		if !q.IsExhausted(node, now) {
-			q.NoteTurn(node, now)
-			turns++
+			q.NotePermit(node, now)
+			permits++
 		}
 	}
-	if want := spareTurns + int(time.Hour/turnInterval); turns < want-1 || turns > want {
-		t.Errorf("%d turns in an hour, want %d", turns, want)
+	if want := sparePermits + int(time.Hour/permitInterval); permits < want-1 || permits > want {
+		t.Errorf("%d turns in an hour, want %d", permits, want)
 	}
 	if q.IsExhausted(statetest.ID(2), now) || q.IsExhausted(node, now.Add(-24*time.Hour)) {
 		t.Error("the limit affects another node, or outlasts a clock that was set back")
@@ -201,15 +201,15 @@ func TestQueueLimitsTurns(t *testing.T) {
 func TestHolderCannotStarveUrgent(t *testing.T) {
 	w, q := newWorld(t), new(Queue)
 	ask := func(i int, urgent bool) bool {
-		return w.ask(q.NoteRequest(w.S.FindRestarts(etcd).Turn, statetest.ID(i), urgent, w.Now)).Granted
+		return w.ask(q.NoteRequest(w.S.FindRestarts(etcd).Permit, statetest.ID(i), urgent, w.Now)).Granted
 	}
 	began := w.Now
 	for ask(1, true); !ask(2, true); ask(1, true) {
-		if w.Now = w.Now.Add(20 * time.Second); w.Now.Sub(began) > 2*TurnLimit+time.Minute {
+		if w.Now = w.Now.Add(20 * time.Second); w.Now.Sub(began) > 2*PermitLimit+time.Minute {
 			t.Fatal("the urgent request still waits")
 		}
 	}
-	if waited := w.Now.Sub(began); waited < TurnLimit {
+	if waited := w.Now.Sub(began); waited < PermitLimit {
 		t.Errorf("it waited for only %s", waited)
 	}
 }

@@ -69,5 +69,5 @@ func (c *caRotation) haveFormerRootsEnded() bool {
 // haveFormerCertificatesEnded reports whether all certificates that the CA's previous roots issued to
 // nodes have expired.
 func (c *caRotation) haveFormerCertificatesEnded() bool {
-	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool { return r.Ends.IsZero() || c.in.plausibleNow().Before(r.Ends) })
+	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool { return r.Expires.IsZero() || c.in.plausibleNow().Before(r.Expires) })
 }

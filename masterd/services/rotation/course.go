@@ -50,7 +50,7 @@ func newCARotation(in *Input, a *state.GrantAuthority, record state.GrantRotatio
 		case s.progress == confirmed:
 		case s.progress == unconfirmed:
 			c.unconfirmedServices = append(c.unconfirmedServices, s.Awaited)
-		case c.isOverdue(s) && !c.awaitsLastTurn(s):
+		case c.isOverdue(s) && !c.awaitsLastPermit(s):
 			c.givenUp = append(c.givenUp, s)
 		default:
 			c.open = append(c.open, s)
@@ -146,9 +146,9 @@ func (c *caRotation) listSkipped() (list []grants.Awaited) {
 // LostPatience) is therefore running. It omits delays that are not the node's fault, such as queuing
 // for a restart together with other nodes.
 func (c *caRotation) listDelaying() (nodes []cluster.NodeID) {
-	othersRestart := slices.ContainsFunc(c.open, func(s service) bool { return s.needsTurn() && !c.hasLostRole(s.node) })
+	othersRestart := slices.ContainsFunc(c.open, func(s service) bool { return s.needsPermit() && !c.hasLostRole(s.node) })
 	for _, s := range c.open {
-		excused := c.isUnpublished() || s.progress == unprovable || (s.needsTurn() && othersRestart)
+		excused := c.isUnpublished() || s.progress == unprovable || (s.needsPermit() && othersRestart)
 		if c.hasLostRole(s.node) && !excused {
 			nodes = append(nodes, s.node.UUID)
 		}
@@ -174,7 +174,7 @@ func (c *caRotation) listUnsettled() (nodes []cluster.NodeID) {
 		}
 		if s.blocked && c.hasLostRole(s.node) {
 			// Also query the other nodes that run the unit. The demoted node is not trusted, so
-			// awaitsLastTurn uses the other nodes' reports to decide whether the restart is blocked.
+			// awaitsLastPermit uses the other nodes' reports to decide whether the restart is blocked.
 			nodes = append(nodes, c.describeUnit(s.Unit).ListNodes()...)
 		}
 	}

@@ -13,13 +13,13 @@ import (
 // that case, the rotation does not give up when the time runs out. The node is instead allowed one
 // restart in each phase (its "last turn"), and gets a fixed time to complete that restart.
 
-// TurnPatience is the extra time that a CA rotation gives a demoted node, in each phase, to complete a
+// PermitPatience is the extra time that a CA rotation gives a demoted node, in each phase, to complete a
 // restart that the master had blocked.
-const TurnPatience = time.Minute
+const PermitPatience = time.Minute
 
-// LastTurn permits a demoted node to restart a unit once per rotation phase, even though the unit is
+// LastPermit permits a demoted node to restart a unit once per rotation phase, even though the unit is
 // down on other nodes.
-type LastTurn struct {
+type LastPermit struct {
 	Node      cluster.NodeID
 	Unit      string
 	Authority string
@@ -31,12 +31,12 @@ func (c *caRotation) isOverdue(s service) bool {
 	return c.hasLostRole(s.node) && c.in.Waited[s.node.UUID] >= LostPatience && s.progress != unprovable
 }
 
-// awaitsLastTurn reports whether the rotation keeps waiting for an overdue service on a demoted node,
-// because other nodes block its restart and the extra TurnPatience has not run out. The content of the
+// awaitsLastPermit reports whether the rotation keeps waiting for an overdue service on a demoted node,
+// because other nodes block its restart and the extra PermitPatience has not run out. The content of the
 // demoted node's own report is ignored.
-func (c *caRotation) awaitsLastTurn(s service) bool {
+func (c *caRotation) awaitsLastPermit(s service) bool {
 	id := s.node.UUID
-	end := max(LostPatience, c.in.WaitedEarlier[c.Name][id]) + TurnPatience
+	end := max(LostPatience, c.in.WaitedEarlier[c.Name][id]) + PermitPatience
 	return s.item != nil && s.item.Restart != "" && !c.in.Answers[id].Silent && c.in.Waited[id] < end && c.describeUnit(s.Unit).IsBlocked(id)
 }
 
@@ -50,16 +50,16 @@ func (c *caRotation) describeUnit(unit string) restarts.Situation {
 	return s
 }
 
-// ListLastTurns returns the blocked restarts that demoted nodes may perform anyway (see LastTurn). A
+// ListLastPermits returns the blocked restarts that demoted nodes may perform anyway (see LastPermit). A
 // node qualifies once the rotation has waited LostPatience for it. The node must also have the current
 // phase's files, and must be holding up the rotation (see Plan.Delaying).
-func ListLastTurns(in Input) (turns []LastTurn) {
+func ListLastPermits(in Input) (permits []LastPermit) {
 	for _, c := range listCARotations(&in) {
 		for _, s := range c.open {
 			if s.blocked && c.isOverdue(s) && c.hasFiles(s, in.Answers[s.node.UUID].Report) && slices.Contains(c.listDelaying(), s.node.UUID) {
-				turns = append(turns, LastTurn{s.node.UUID, s.Unit, c.Name})
+				permits = append(permits, LastPermit{s.node.UUID, s.Unit, c.Name})
 			}
 		}
 	}
-	return turns
+	return permits
 }

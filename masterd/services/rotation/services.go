@@ -45,7 +45,7 @@ type service struct {
 	blocked  bool             // true if the restart waits because the unit is down or unknown elsewhere
 }
 
-func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
+func (s service) needsPermit() bool { return s.progress == queued || s.blocked }
 
 func (s service) withProgress(p progress, reason string) service {
 	s.progress, s.Reason = p, reason

@@ -49,7 +49,7 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
-	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest(id))
+	report, err := d.c.AwaitGrants(ctx, id, d.makeRequest(id))
 	switch {
 	case cluster.CodeOf(err) == cluster.CodeTooOld:
 		return rotation.Answer{Silent: true, IsTooOld: true}

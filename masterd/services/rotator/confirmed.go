@@ -25,7 +25,7 @@ type confirmedState struct {
 func (d *Driver) RecordConfirmation(id cluster.NodeID, r *rpc.GrantsReport) {
 	s := d.c.State()
 	n := s.Node(id)
-	if n == nil || !isSettled(s, n, r) {
+	if n == nil || !hasCurrentFiles(s, n, r) {
 		return
 	}
 
@@ -57,10 +57,10 @@ func findConfirmedState(s *state.State, n *state.Node, instance cluster.UUID) co
 	return confirmedState{findFilesVersion(s, n.UUID), n.Incarnation, n.NextIssue(), instance}
 }
 
-// isSettled reports whether r shows that node n has exactly the files that s gives it, and that noded
+// hasCurrentFiles reports whether r shows that node n has exactly the files that s gives it, and that noded
 // has no reload or restart left to do. Reloads that only the administrator can do are ignored, as they
 // are by jobs.
-func isSettled(s *state.State, n *state.Node, r *rpc.GrantsReport) bool {
+func hasCurrentFiles(s *state.State, n *state.Node, r *rpc.GrantsReport) bool {
 	list := s.GrantsOf(n.UUID)
 	isFaulty := func(g rpc.GrantReport) bool {
 		return g.Missing || g.Outdated || g.Problem != "" || list.Item(g.Name) == nil

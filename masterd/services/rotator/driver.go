@@ -23,7 +23,7 @@ type Cluster interface {
 	State() *state.State
 	Now() time.Time
 	Voting(ctx context.Context) roles.View
-	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
+	AwaitGrants(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
 
 // Owner provides the Driver for the current leadership term.
@@ -134,9 +134,9 @@ func (d *Driver) PreviewRotations(ctx context.Context, next *state.State) []gran
 	return rotation.MakePlan(in).Rotations
 }
 
-// Survey queries all nodes whose services use a service CA, and returns a planning input that includes
+// Scan queries all nodes whose services use a service CA, and returns a planning input that includes
 // their answers.
-func (d *Driver) Survey(ctx context.Context) rotation.Input {
+func (d *Driver) Scan(ctx context.Context) rotation.Input {
 	answers := d.askNodes(ctx, rotation.ListHolders(d.c.State()))
 	in := d.observe()
 	maps.Copy(in.Answers, answers)

@@ -15,7 +15,7 @@ import (
 
 // noteReport gives the driver the report of the last node, as edited.
 func (w *world) noteReport(edit func(*rpc.GrantsReport)) {
-	r, err := w.GrantsSettle(context.Background(), statetest.ID(worldSize), rpc.GrantsSettleRequest{})
+	r, err := w.AwaitGrants(context.Background(), statetest.ID(worldSize), rpc.GrantsSettleRequest{})
 	w.must(err)
 	edit(&r)
 	w.driver.NoteServices(statetest.ID(worldSize), &r)

@@ -9,9 +9,9 @@ import (
 
 // phaseRecord is the master's in-memory record of a service CA's current rotation phase.
 type phaseRecord struct {
-	stage  cluster.Digest
-	waited map[cluster.NodeID]time.Duration // each demoted node's waiting time when the phase began
-	turns  map[rotation.LastTurn]bool       // blocked restarts that were already allowed in this phase
+	stage   cluster.Digest
+	waited  map[cluster.NodeID]time.Duration // each demoted node's waiting time when the phase began
+	permits map[rotation.LastPermit]bool     // blocked restarts that were already allowed in this phase
 }
 
 // followPhases starts a new phaseRecord for each CA whose rotation has advanced, and fills
@@ -27,7 +27,7 @@ func (d *Driver) followPhases(in *rotation.Input) {
 
 		record := d.phases[a.Name]
 		if stage := a.DigestStage(); record.stage != stage {
-			record = phaseRecord{stage, in.Waited, map[rotation.LastTurn]bool{}}
+			record = phaseRecord{stage, in.Waited, map[rotation.LastPermit]bool{}}
 		}
 		next[a.Name] = record
 		in.WaitedEarlier[a.Name] = record.waited
@@ -36,21 +36,21 @@ func (d *Driver) followPhases(in *rotation.Input) {
 	d.phases = next
 }
 
-// ClaimLastTurn reports whether a demoted node may restart unit even though the unit is down on other
+// ClaimLastPermit reports whether a demoted node may restart unit even though the unit is down on other
 // nodes, because a CA rotation would otherwise cut the service off. It grants this exception once per
 // rotation phase.
-func (d *Driver) ClaimLastTurn(node cluster.NodeID, unit string) (ok bool) {
+func (d *Driver) ClaimLastPermit(node cluster.NodeID, unit string) (ok bool) {
 	in := d.observe()
 	if in.Waited[node] < rotation.LostPatience {
 		return false
 	}
 
-	turns := rotation.ListLastTurns(in)
+	permits := rotation.ListLastPermits(in)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	for _, t := range turns {
-		if given := d.phases[t.Authority].turns; t.Node == node && t.Unit == unit && given != nil && !given[t] {
+	for _, t := range permits {
+		if given := d.phases[t.Authority].permits; t.Node == node && t.Unit == unit && given != nil && !given[t] {
 			given[t] = true
 			ok = true
 		}

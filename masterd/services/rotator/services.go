@@ -131,7 +131,7 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 		return
 	}
 
-	if !isSettled(s, n, r) {
+	if !hasCurrentFiles(s, n, r) {
 		d.WithdrawConfirmation(id)
 	}
 
@@ -244,7 +244,7 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 			ctx, cancel := slack.WithTimeout(ctx, slowAnswerTimeout)
 			defer cancel()
 
-			report, err := d.c.GrantsSettle(ctx, id, rpc.GrantsSettleRequest{Check: s.GrantsOf(id).HasCheck()})
+			report, err := d.c.AwaitGrants(ctx, id, rpc.GrantsSettleRequest{Check: s.GrantsOf(id).HasCheck()})
 			if err != nil {
 				d.noteSilence(id, err)
 				return

@@ -89,7 +89,7 @@ func (w *world) Voting(context.Context) roles.View {
 	return v
 }
 
-func (w *world) GrantsSettle(_ context.Context, id cluster.NodeID, _ rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+func (w *world) AwaitGrants(_ context.Context, id cluster.NodeID, _ rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	m := w.machines[id]
 	if m.isTooOld {
 		return rpc.GrantsReport{}, cluster.Errorf(cluster.CodeTooOld, "its noded is too old")

@@ -119,11 +119,11 @@ func (l *Lab) Do(kind string, body any) state.Result {
 func (l *Lab) Add(i int) cluster.NodeID {
 	l.TB.Helper()
 	r := l.Record(i)
-	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	l.Do(state.KindJoinTokenCreate, state.JoinTokenCreate{Record: r})
 	n := Node(i)
 	n.Record, n.Incarnation = r.ID, l.S.NextIncarnation(n.Node)
 	l.Do(state.KindNodeAdmit, n)
-	l.Do(state.KindAdmissionSpent, state.AdmissionSpent{ID: r.ID, Identity: n.Identity})
+	l.Do(state.KindJoinTokenSpent, state.JoinTokenSpent{ID: r.ID, Identity: n.Identity})
 	return n.Node
 }
 

@@ -47,7 +47,7 @@ func FuzzNodedRoutes(f *testing.F) {
 // FuzzMasterdRoutes makes the calls of strangers and members on a running master.
 func FuzzMasterdRoutes(f *testing.F) {
 	suite.Require(f, suite.Slow)
-	const admission = `{"record":"$RECORD","name":"node3.vc.test","addresses":["10.77.0.3"],"ports":$PORTS,` +
+	const joinToken = `{"record":"$RECORD","name":"node3.vc.test","addresses":["10.77.0.3"],"ports":$PORTS,` +
 		`"server":"$CSR","identity":"$OTHERCSR","host_keys":[$HOSTKEY],"software":"0.3.0","features":99}`
 	const statement = `{"Cluster":"$CLUSTER","Node":"$NODE","Incarnation":1,"Issued":"$NOW","Port":2222,"Keys":[$HOSTKEY]}`
 	csr, err := base64.StdEncoding.DecodeString(newCSR(f))
@@ -57,7 +57,7 @@ func FuzzMasterdRoutes(f *testing.F) {
 	fuzzRoutes(f, cluster.DefaultPorts.Masterd, rpc.MasterdMethods(), []routeSeed{
 		{method: rpc.MethodVersion},
 		{method: rpc.MethodAdmit, body: `{"pin":"$HASH","request":null}`},
-		{method: rpc.MethodAdmit, body: `{"pin":"$HASH","request":$TEXT,"proof":"$PROOF"}`, inner: admission},
+		{method: rpc.MethodAdmit, body: `{"pin":"$HASH","request":$TEXT,"proof":"$PROOF"}`, inner: joinToken},
 		{method: rpc.MethodCertificate, body: `{"kind":""}`},
 		{method: rpc.MethodCertificate, body: `{"kind":"server","csr":"$CSR"}`},
 		{method: rpc.MethodCertificate, body: `{"kind":"identity","csr":"$INNER"}`, inner: string(csr)},

@@ -416,10 +416,10 @@ func (n *Node) View() (rpc.LocalViewReply, error) {
 // the time when the file was first seen in its current form.
 type fileTimes struct {
 	mu   sync.Mutex
-	seen map[string]sighting // by the path below the root
+	seen map[string]reportedAccess // by the path below the root
 }
 
-type sighting struct {
+type reportedAccess struct {
 	real time.Time
 	size int64
 	at   time.Time
@@ -444,13 +444,13 @@ func (f *fileTimes) of(path, name string, wall time.Time) (time.Time, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := sighting{info.ModTime(), info.Size(), wall}
+	now := reportedAccess{info.ModTime(), info.Size(), wall}
 	was, ok := f.seen[name]
 	if ok && was.real.Equal(now.real) && was.size == now.size {
 		return was.at, nil
 	}
 	if f.seen == nil {
-		f.seen = map[string]sighting{}
+		f.seen = map[string]reportedAccess{}
 	}
 	f.seen[name] = now
 	return now.at, nil

@@ -175,7 +175,7 @@ func TestTurnOutlastsFailover(t *testing.T) {
 		old := c.Master()
 		old.Crash()
 		c.Master()
-		if st, err := c.State(); err != nil || st.FindRestarts(quorumUnit).Turn.Node != holder.ID {
+		if st, err := c.State(); err != nil || st.FindRestarts(quorumUnit).Permit.Node != holder.ID {
 			t.Fatalf("the next master does not know the turn: %v", err)
 		}
 		q.wantRestarts(0, others...)
@@ -328,7 +328,7 @@ func TestTurnRequestsAreChecked(t *testing.T) {
 		}
 		st, err := c.State()
 		c.must(err)
-		if len(st.Restarts) != 1 || st.Restarts[0].Turn.Number != 20 {
+		if len(st.Restarts) != 1 || st.Restarts[0].Permit.Number != 20 {
 			t.Errorf("after 50 requests: %+v", st.Restarts)
 		}
 	})

@@ -41,7 +41,7 @@ func TestEveryActAndChangeHasWords(t *testing.T) {
 	}
 
 	haveOwnActs := []string{
-		state.KindAdmissionCreate, state.KindAdmissionRevoke, state.KindAdmissionSpent, state.KindNodeAdmit, state.KindJobSubmit, state.KindJobUpdate,
+		state.KindJoinTokenCreate, state.KindJoinTokenRevoke, state.KindJoinTokenSpent, state.KindNodeAdmit, state.KindJobSubmit, state.KindJobUpdate,
 	}
 	for _, kind := range findConstants(t, "masterd/state/*.go", `Kind\w+`) {
 		if changeTemplates[kind] == "" && !slices.Contains(haveOwnActs, kind) {

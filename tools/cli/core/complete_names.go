@@ -53,10 +53,10 @@ func fetchJobNumbers(ctx context.Context, a *App) (ids []string) {
 	return ids
 }
 
-// FetchAdmissionIDs returns the IDs of the usable join tokens as shell completions, each with the
+// FetchJoinTokenIDs returns the IDs of the usable join tokens as shell completions, each with the
 // node's name as its description.
-func FetchAdmissionIDs(ctx context.Context, a *App) (ids []string) {
-	var list []wire.Admission
+func FetchJoinTokenIDs(ctx context.Context, a *App) (ids []string) {
+	var list []wire.JoinToken
 	_ = a.Client.Get(ctx, "/2/admissions", &list) // on error, offer no completions
 	for _, s := range list {
 		ids = append(ids, s.ID.String()+"\t"+string(s.Name))

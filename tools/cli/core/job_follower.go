@@ -126,7 +126,7 @@ func ShortenEnding(a *App, e *jobresult.Ending) bool {
 		return false
 	}
 	e.Job.Progress = slices.DeleteFunc(slices.Clone(e.Job.Progress), func(p wire.Progress) bool {
-		offline, _ := textform.ParseSpread(p.Text)
+		offline, _ := textform.ParsePropagation(p.Text)
 		return offline == ""
 	})
 	return true

@@ -16,7 +16,7 @@ import (
 func IsKeptForEnd(line string) bool {
 	_, isFinding := textform.ParseJobLine(line)
 	_, isResult := textform.ParseResultLine(line)
-	_, isSpread := textform.ParseSpread(line)
+	_, isSpread := textform.ParsePropagation(line)
 	return isFinding || isResult || isSpread
 }
 
@@ -34,7 +34,7 @@ func (j *Job) listResultLines() (lines []string) {
 // offline nodes from that line, and is "" if no node other than changedNode is offline.
 func (j *Job) describeNodeCount(omitsCount bool, changedNode string) string {
 	for _, p := range slices.Backward(j.Progress) {
-		switch offline, ok := textform.ParseSpread(p.Text); {
+		switch offline, ok := textform.ParsePropagation(p.Text); {
 		case !ok:
 		case !omitsCount:
 			return LocalizeTimes(p.Text)

@@ -114,7 +114,7 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 // AddReport is the JSON output of "gnt-node add".
 type AddReport struct {
 	Token string `json:"token"`
-	wire.Admission
+	wire.JoinToken
 
 	// Unreachable is used with --readd, which revokes the node's previous role. It lists the nodes that
 	// have not confirmed this revocation.
@@ -130,10 +130,10 @@ func admitNode(ctx context.Context, a *core.App, s core.Submission, req wire.Adm
 	}
 
 	if s.DryRun {
-		return previewAdmission(ctx, a, req)
+		return previewJoinToken(ctx, a, req)
 	}
 
-	admit := func(e *jobresult.Ending) error { return printAdmission(ctx, a, req, e) }
+	admit := func(e *jobresult.Ending) error { return printJoinToken(ctx, a, req, e) }
 	if req.Readd {
 		warnOfOwnKey(ctx, a, s, string(req.Name))
 		s.Plain = true
@@ -154,7 +154,7 @@ type addPreview struct {
 	DryRun bool         `json:"dry_run"`
 }
 
-func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
+func previewJoinToken(ctx context.Context, a *core.App, req wire.Admit) error {
 	e := jobresult.Ending{JSON: addPreview{req.Name, req.Readd, true}}
 	if !a.AsJSON {
 		a.PrintResult("Dry run: would create a join token for %s.", req.Name)
@@ -181,9 +181,9 @@ func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
 	return a.End(ctx, e)
 }
 
-// printAdmission requests a join token from the master and prints it. With --json, it stores the token
+// printJoinToken requests a join token from the master and prints it. With --json, it stores the token
 // in e.JSON instead.
-func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobresult.Ending) error {
+func printJoinToken(ctx context.Context, a *core.App, req wire.Admit, e *jobresult.Ending) error {
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err
@@ -197,11 +197,11 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobresu
 		e.Findings = append(e.Findings, textform.DescribePromotion("Joining will promote ", req.Name, findReach(m)))
 	}
 	if a.AsJSON {
-		e.JSON = AddReport{r.Token, r.Admission, e.Job.Unreachable, e.Job.Remaining}
+		e.JSON = AddReport{r.Token, r.JoinToken, e.Job.Unreachable, e.Job.Remaining}
 		return nil
 	}
 	fmt.Fprintln(a.Out, r.Token)
-	a.PrintNote("This join token works once, and expires at %s.", console.FormatTime(r.Admission.Expires))
+	a.PrintNote("This join token works once, and expires at %s.", console.FormatTime(r.JoinToken.Expires))
 	a.PrintNote("Next, run this as root on %s and paste the token:  noded join -", req.Name)
 	if req.Readd {
 		a.PrintNote("If that machine still has its old identity, run  noded leave --yes  there first.")

@@ -26,7 +26,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 		Short:             "Revoke a join token",
 		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 		Args:              core.ExactArgs(1),
-		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchAdmissionIDs),
+		ValidArgsFunction: core.CompleteFromCluster(a, core.FetchJoinTokenIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {
@@ -44,7 +44,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 }
 
 func newListTokensCommand(a *core.App) *cobra.Command {
-	type r = wire.Admission
+	type r = wire.JoinToken
 	t := &console.Table[r]{Columns: []console.Column[r]{
 		{Name: "id", Title: "ID", Value: func(r r) any { return r.ID }},
 		{Name: "name", Title: "Node", Value: func(r r) any { return r.Name }},
@@ -76,7 +76,7 @@ func newListTokensCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-func formatAddresses(r wire.Admission) string {
+func formatAddresses(r wire.JoinToken) string {
 	if len(r.Addresses) == 0 {
 		return "anywhere"
 	}

@@ -286,7 +286,7 @@ func previewUserRemoval(ctx context.Context, a *core.App, name string) error {
 		return err
 	}
 
-	var tokens []wire.Admission
+	var tokens []wire.JoinToken
 	if err := a.Client.Get(ctx, "/2/admissions", &tokens); err != nil {
 		return err
 	}

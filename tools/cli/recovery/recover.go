@@ -237,8 +237,8 @@ func printCopies(a *core.App, printf func(format string, args ...any), r rpc.Sta
 	if p := r.FindPreferred(); p != nil && p.End != nil {
 		a.PrintWarning("WARNING: %s claims newer state. Recover there instead, but only if you trust it with the recovery key.", p.Name)
 	}
-	for _, doubt := range r.ListDoubts() {
-		a.PrintWarning("%s.", doubt)
+	for _, uncertainty := range r.ListDoubts() {
+		a.PrintWarning("%s.", uncertainty)
 	}
 	if r.LosesChanges() {
 		a.PrintWarning("WARNING: This node's copy is outdated; %s", r.AdviseBackup())

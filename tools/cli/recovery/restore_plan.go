@@ -38,7 +38,7 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	if len(r.Newer) > 0 {
 		a.ListNames(fmt.Sprintf("WARNING: Removals after map %s are undone. These nodes hold a newer or another map:", plan.From), r.Newer)
 	}
-	if isInDoubt := len(r.Newer) > 0 || len(r.Confirmed) == 0; isInDoubt && len(plan.Settings) > 0 {
+	if isUncertain := len(r.Newer) > 0 || len(r.Confirmed) == 0; isUncertain && len(plan.Settings) > 0 {
 		a.PrintWarning("Review these settings, too: %s", strings.Join(plan.Settings, " "))
 	}
 	for _, line := range r.Warnings {

@@ -98,8 +98,8 @@ func ListGrantItems(held []wire.PersonGrant) []console.Item {
 // command may also revoke the certificates that the administrator has fetched for grants. In that case,
 // AwaitRevoked first waits until the nodes have the new revocation lists.
 func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) error {
-	ended := got.Ended
-	got.Ended = nil // a.End adds all findings to the JSON itself
+	ended := got.Expired
+	got.Expired = nil // a.End adds all findings to the JSON itself
 
 	e := jobresult.Ending{JSON: got, Findings: ended}
 	if got.Revoked == nil {

@@ -127,7 +127,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	}
 
 	if n.Error != "" {
-		add("-", "unknown", n.Ends, n.Error)
+		add("-", "unknown", n.Expires, n.Error)
 	}
 	if n.Suspended {
 		add("-", "suspended", nil, "a map that the recovery did not know gave it other grants; gnt-cluster suspended")
@@ -136,7 +136,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	}
 
 	for _, g := range n.Grants {
-		add(g.Name, chooseStatus(g), g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
+		add(g.Name, chooseStatus(g), g.Expires, cmp.Or(g.Problem, g.Unconfirmed))
 	}
 	for _, name := range n.Withheld {
 		add(name, "withheld", nil, "if its change over the remote API or in Ganeti was right: gnt-cluster grants confirm "+n.Node)

@@ -57,13 +57,13 @@ type nodeSelection struct {
 // nodes if t has neither. It prints a warning that lists the nodes it skips.
 func selectOnlineNodes(ctx context.Context, a *core.App, t sshTargets) (nodeSelection, error) {
 	s := nodeSelection{offline: []string{}}
-	list, doubtful, err := fetchTargets(ctx, a, t)
+	list, uncertain, err := fetchTargets(ctx, a, t)
 	if err != nil {
 		return s, err
 	}
 
 	seen := map[cluster.NodeID]bool{}
-	for i, n := range slices.Concat(list, doubtful) {
+	for i, n := range slices.Concat(list, uncertain) {
 		switch {
 		case seen[n.UUID]:
 		case i >= len(list):
@@ -96,7 +96,7 @@ const confirmTagHint = "if the change is right, root confirms a tag that came ov
 // fetchTargets returns the nodes that the names and tags in t select. A tag selects a node only if the
 // administrator has confirmed the tag on that node. Nodes with a matching but unconfirmed tag are
 // returned in the second list.
-func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, doubtful []wire.Node, err error) {
+func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, uncertain []wire.Node, err error) {
 	if err := t.checkFlags(); err != nil {
 		return nil, nil, err
 	}
@@ -118,11 +118,11 @@ func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, dou
 			return nil, nil, err
 		}
 		selected = append(selected, sure...)
-		doubtful = append(doubtful, unsure...)
+		uncertain = append(uncertain, unsure...)
 	}
 
 	slices.SortFunc(selected, func(x, y wire.Node) int { return strings.Compare(string(x.Name), string(y.Name)) })
-	return selected, doubtful, nil
+	return selected, uncertain, nil
 }
 
 // matchTag returns the nodes that have the given tag, in two lists. The first list has the nodes on

@@ -106,7 +106,7 @@ func (a *Adopter) Apply(ctx context.Context) (Result, error) {
 // run holds the state of one call of Apply.
 type run struct {
 	*Adopter
-	*survey   // snapshot of both clusters, taken at the start of the current pass
+	*snapshot // snapshot of both clusters, taken at the start of the current pass
 	unlock    func()
 	openRoles []string // problems that remained after the roles were last copied from Ganeti
 	result    Result
@@ -121,7 +121,7 @@ func (r *run) makePass(ctx context.Context) (err error) {
 	}
 	defer r.releaseLock()
 
-	if r.survey, err = r.takeSurvey(ctx); err != nil {
+	if r.snapshot, err = r.takeSnapshot(ctx); err != nil {
 		return err
 	}
 	if problems := r.listProblems(); len(problems) > 0 {
@@ -141,7 +141,7 @@ func (r *run) makePass(ctx context.Context) (err error) {
 }
 
 func (r *run) takeStep(ctx context.Context, s step) error {
-	switch text := s.describe(r.survey); {
+	switch text := s.describe(r.snapshot); {
 	case text != "":
 		r.Announce(text)
 		r.result.Steps = append(r.result.Steps, text)

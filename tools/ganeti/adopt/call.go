@@ -41,14 +41,14 @@ func explainExit(r ganeti.Result, args []string) error {
 }
 
 // findMaster returns the machine of Rolekey's master.
-func (s *survey) findMaster() (ganeti.Machine, error) {
+func (s *snapshot) findMaster() (ganeti.Machine, error) {
 	if m := s.machines[s.state.Info.Master]; m != nil {
 		return m, nil
 	}
 	return nil, fmt.Errorf("the master of Rolekey, %s, is no node of Ganeti", s.state.Info.Master)
 }
 
-func (s *survey) runOnMaster(ctx context.Context, input []byte, args ...string) (string, error) {
+func (s *snapshot) runOnMaster(ctx context.Context, input []byte, args ...string) (string, error) {
 	m, err := s.findMaster()
 	if err != nil {
 		return "", err

@@ -13,7 +13,7 @@ import (
 // explainNoPersonKey returns the Problem to report when no emergency SSH key gives access to all nodes.
 // The remedy suggests adding such a key on every node. The suggested path is that of a key file which
 // this machine's sshd reads. If a node refuses a key that it has, the remedy begins with that node.
-func (s *survey) explainNoPersonKey() Problem {
+func (s *snapshot) explainNoPersonKey() Problem {
 	p := Problem{
 		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. " +
 			"A key that root's ssh on a node offers does not count",
@@ -32,7 +32,7 @@ func (s *survey) explainNoPersonKey() Problem {
 }
 
 // hasPersonKey reports whether the same emergency key is authorized on all inspected nodes.
-func (s *survey) hasPersonKey() bool {
+func (s *snapshot) hasPersonKey() bool {
 	nodes := s.selectNodes(node.hasFacts)
 	count := map[string]int{}
 	for _, n := range nodes {
@@ -48,7 +48,7 @@ func (s *survey) hasPersonKey() bool {
 
 // checkPersonKey requires an emergency key that is authorized on all nodes. The check applies only to a
 // full adoption that has yet to finish removing Ganeti's keys.
-func (s *survey) checkPersonKey() []Problem {
+func (s *snapshot) checkPersonKey() []Problem {
 	retires := !s.hasTakenOver() || slices.ContainsFunc(s.nodes, func(n node) bool { return n.facts.OffersOwnKey })
 	if s.want.Mode == cluster.GanetiFull && retires && !s.hasPersonKey() {
 		return []Problem{s.explainNoPersonKey()}
@@ -56,7 +56,7 @@ func (s *survey) checkPersonKey() []Problem {
 	return nil
 }
 
-func (s *survey) checkAdmin() []Problem {
+func (s *snapshot) checkAdmin() []Problem {
 	admin := s.want.Admin
 	if admin == nil {
 		return nil
@@ -75,7 +75,7 @@ func (s *survey) checkAdmin() []Problem {
 
 // checkCluster checks that the existing Rolekey cluster is suitable for the adoption or, if there is no
 // cluster yet, that one can be created.
-func (s *survey) checkCluster() []Problem {
+func (s *snapshot) checkCluster() []Problem {
 	var l problemList
 	switch own := s.findNode(s.self); {
 	case s.stateErr != nil:
@@ -90,7 +90,7 @@ func (s *survey) checkCluster() []Problem {
 	return l.problems
 }
 
-func (s *survey) checkSettings() []Problem {
+func (s *snapshot) checkSettings() []Problem {
 	var l problemList
 	info := s.state.Info
 
@@ -113,7 +113,7 @@ func (s *survey) checkSettings() []Problem {
 	return l.problems
 }
 
-func (s *survey) checkMode() []Problem {
+func (s *snapshot) checkMode() []Problem {
 	var l problemList
 	record := s.state.Record
 	l.addIf(record.Mode != "" && record.UUID != s.cfg.UUID, fmt.Sprintf("Rolekey's cluster has adopted another cluster of Ganeti, %s", record.UUID),
@@ -127,7 +127,7 @@ func (s *survey) checkMode() []Problem {
 // checkMembers returns a problem for each Rolekey node that cannot, or must not, be given the role that
 // the node has in Ganeti. For example, the node may be offline in Rolekey, or the administrator may
 // have demoted the node in Rolekey.
-func (s *survey) checkMembers() (problems []Problem) {
+func (s *snapshot) checkMembers() (problems []Problem) {
 	for _, m := range s.state.Nodes {
 		l := problemList{node: m.Name}
 		n := s.findNode(m.Name)

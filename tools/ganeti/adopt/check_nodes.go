@@ -19,7 +19,7 @@ const leastCandidates = 3
 // listProblems checks the preconditions for adopting the Ganeti cluster, and returns a problem for each
 // violation. Apply repeats this check whenever it inspects the nodes, so the preconditions must also
 // hold halfway through an adoption.
-func (s *survey) listProblems() (problems []Problem) {
+func (s *snapshot) listProblems() (problems []Problem) {
 	for _, n := range s.nodes {
 		problems = append(problems, s.checkNode(n)...)
 	}
@@ -38,7 +38,7 @@ func (l *problemList) addIf(fails bool, text, remedy string) {
 	}
 }
 
-func (s *survey) checkNode(n node) []Problem {
+func (s *snapshot) checkNode(n node) []Problem {
 	switch {
 	case n.Offline:
 		return []Problem{
@@ -56,7 +56,7 @@ func (s *survey) checkNode(n node) []Problem {
 	return slices.Concat(s.checkSoftware(n), s.checkIdentity(n), s.checkMembership(n))
 }
 
-func (s *survey) checkSoftware(n node) []Problem {
+func (s *snapshot) checkSoftware(n node) []Problem {
 	l := problemList{node: n.Name}
 	own := s.findNode(s.self)
 	if n.versionErr != nil {
@@ -92,7 +92,7 @@ func canPin(version string) bool {
 
 // checkIdentity checks that the machine at n's address really is node n of this Ganeti cluster. The
 // machine must also have a unique Ed25519 host key, so that it can prove its identity.
-func (s *survey) checkIdentity(n node) []Problem {
+func (s *snapshot) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}
 	hasNames := n.facts.Name != "" && n.facts.ClusterName != ""
@@ -109,7 +109,7 @@ func (s *survey) checkIdentity(n node) []Problem {
 	return l.problems
 }
 
-func (s *survey) checkMembership(n node) []Problem {
+func (s *snapshot) checkMembership(n node) []Problem {
 	const (
 		leave          = "if it has no use there, run rolekey noded leave --yes on the node"
 		deleteIdentity = "on the node: rolekey noded leave --yes, which deletes its keys, maps and grants"
@@ -143,7 +143,7 @@ func (s *survey) checkMembership(n node) []Problem {
 
 // describeOneVoter returns a warning that Rolekey will have only one voter, or "" if Ganeti has enough
 // master candidates for three voters.
-func (s *survey) describeOneVoter() string {
+func (s *snapshot) describeOneVoter() string {
 	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
 	return describeIf(count < leastCandidates,
 		"Ganeti has %d master candidates. With fewer than %d, Rolekey has one voter, "+
@@ -153,7 +153,7 @@ func (s *survey) describeOneVoter() string {
 // checkCandidateCount requires three master candidates for a full adoption, because afterwards Ganeti's
 // ssh depends on a majority of Rolekey's voters. The check is skipped once Rolekey has taken over the
 // keys: Ganeti can temporarily have fewer candidates, and the adoption must still be able to finish.
-func (s *survey) checkCandidateCount() []Problem {
+func (s *snapshot) checkCandidateCount() []Problem {
 	var l problemList
 	text := s.describeOneVoter()
 	remedy := "promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE"

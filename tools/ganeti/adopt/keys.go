@@ -13,11 +13,11 @@ import (
 // Rolekey's SSH keys are enabled, and ends once Ganeti's keys have been removed from authorized_keys on
 // all nodes.
 
-func (s *survey) listNodesNotOffering() []node {
+func (s *snapshot) listNodesNotOffering() []node {
 	return s.selectNodes(func(n node) bool { return !n.facts.OffersOwnKey && !s.hasTakenOver() })
 }
 
-func (s *survey) describeOffer() string {
+func (s *snapshot) describeOffer() string {
 	return describeIf(len(s.listNodesNotOffering()) > 0, "Let ssh offer Ganeti's keys beside Rolekey's, until they are retired")
 }
 
@@ -31,7 +31,7 @@ func (r *run) offerOwnKeys(ctx context.Context) error {
 	return nil
 }
 
-func (s *survey) describeSSH() string {
+func (s *snapshot) describeSSH() string {
 	return describeIf(!s.isSSHOn(), "Let Rolekey's keys of the candidates open all nodes, with an SSH lease of 30 days")
 }
 
@@ -48,7 +48,7 @@ func (r *run) turnSSHOn(ctx context.Context) error {
 	return r.changeCluster(ctx, nil, "cluster", "modify", "--ssh-reach=candidates", sshLeaseOption)
 }
 
-func (s *survey) describeFlag() string {
+func (s *snapshot) describeFlag() string {
 	return describeIf(s.cfg.ModifySSHSetup, "Set Ganeti's modify_ssh_setup to false; its job queue is drained for a moment")
 }
 
@@ -65,11 +65,11 @@ func (r *run) clearFlag(ctx context.Context) error {
 	return errNextPass
 }
 
-func (s *survey) listNodesWithOldKeys() []node {
+func (s *snapshot) listNodesWithOldKeys() []node {
 	return s.selectNodes(func(n node) bool { return len(s.listRetiredLines(n)) > 0 })
 }
 
-func (s *survey) describeRetirement() string {
+func (s *snapshot) describeRetirement() string {
 	return describeFor("Retire Ganeti's keys on %s", s.listNodesWithOldKeys())
 }
 
@@ -79,11 +79,11 @@ func (r *run) retireKeys(ctx context.Context) error {
 	})
 }
 
-func (s *survey) listOfferingNodes() []node {
+func (s *snapshot) listOfferingNodes() []node {
 	return s.selectNodes(func(n node) bool { return n.facts.OffersOwnKey || !s.hasTakenOver() })
 }
 
-func (s *survey) describeWithdrawal() string {
+func (s *snapshot) describeWithdrawal() string {
 	return describeIf(len(s.listOfferingNodes()) > 0, "Let ssh offer Rolekey's keys alone")
 }
 

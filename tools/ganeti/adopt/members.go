@@ -13,9 +13,11 @@ import (
 
 const sshLeaseOption = "--ssh-lease=30d"
 
-func (s *survey) chooseName() cluster.Name { return cmp.Or(s.state.Info.Name, s.want.Name, s.cfg.Name) }
+func (s *snapshot) chooseName() cluster.Name {
+	return cmp.Or(s.state.Info.Name, s.want.Name, s.cfg.Name)
+}
 
-func (s *survey) describeCreation() string {
+func (s *snapshot) describeCreation() string {
 	return describeIf(!s.hasCluster(), "Create the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
 }
 
@@ -40,11 +42,11 @@ func (r *run) createCluster(ctx context.Context) error {
 	return r.refreshState(ctx)
 }
 
-func (s *survey) listOutsiders() []node {
+func (s *snapshot) listOutsiders() []node {
 	return s.selectNodes(func(n node) bool { return n.Name != s.self && !n.isMember() })
 }
 
-func (s *survey) describeJoins() string { return describeFor("Join %s", s.listOutsiders()) }
+func (s *snapshot) describeJoins() string { return describeFor("Join %s", s.listOutsiders()) }
 
 // joinNodes joins the Ganeti nodes that are not yet members to the Rolekey cluster. It first sets the
 // candidate pool size to 1, so that no node is promoted automatically when it joins.
@@ -62,7 +64,7 @@ func (r *run) joinNodes(ctx context.Context) error {
 
 // joinNode runs "rolekey node add" on the master and passes the resulting join token to "rolekey noded
 // join" on n. The new token replaces any token left by an interrupted run.
-func (s *survey) joinNode(ctx context.Context, n node) error {
+func (s *snapshot) joinNode(ctx context.Context, n node) error {
 	if err := n.machine.PrepareJoin(ctx); err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func appendAddresses(args []string, n ganeti.Node) []string {
 	return args
 }
 
-func (s *survey) listAddArgs(n ganeti.Node) []string {
+func (s *snapshot) listAddArgs(n ganeti.Node) []string {
 	args := appendAddresses([]string{"node", "add", string(n.Name), "--ttl=10m", fmt.Sprintf("--node-parameters=ssh_port=%d", n.SSHPort)}, n)
 	if _, admitted := s.findMember(n.Name); admitted {
 		// An earlier run added the node, but was interrupted before the node had stored its identity.
@@ -100,7 +102,7 @@ func (s *survey) listAddArgs(n ganeti.Node) []string {
 //
 // If the nodes already log in to each other with Rolekey's keys, the result is the mode that the user
 // requested. A full adoption then does not interrupt these logins.
-func (s *survey) chooseFirstMode() cluster.GanetiMode {
+func (s *snapshot) chooseFirstMode() cluster.GanetiMode {
 	if s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone {
 		return s.want.Mode
 	}
@@ -109,7 +111,7 @@ func (s *survey) chooseFirstMode() cluster.GanetiMode {
 
 // listSettings returns the "rolekey cluster modify" options that give an existing cluster the settings
 // required for the adoption.
-func (s *survey) listSettings() (options []string) {
+func (s *snapshot) listSettings() (options []string) {
 	info := s.state.Info
 	begins := s.state.Record.Mode == ""
 	beginsFull := begins && s.chooseFirstMode() == cluster.GanetiFull
@@ -131,7 +133,7 @@ func (s *survey) listSettings() (options []string) {
 	return options
 }
 
-func (s *survey) describeSettings() string {
+func (s *snapshot) describeSettings() string {
 	options := s.listSettings()
 	return describeIf(len(options) > 0, "Change the cluster's settings: %s", strings.Join(options, " "))
 }
@@ -140,7 +142,7 @@ func (r *run) changeSettings(ctx context.Context) error {
 	return r.changeCluster(ctx, nil, append([]string{"cluster", "modify"}, r.listSettings()...)...)
 }
 
-func (s *survey) describeRecord() string {
+func (s *snapshot) describeRecord() string {
 	return describeIf(s.state.Record.Mode == "", "Record that Ganeti's cluster %s decides the roles", s.cfg.Name)
 }
 
@@ -151,7 +153,7 @@ func (r *run) storeRecord(ctx context.Context) error {
 	return r.refreshState(ctx)
 }
 
-func (s *survey) describeAdmin() string {
+func (s *snapshot) describeAdmin() string {
 	if s.want.Admin == nil {
 		return ""
 	}
@@ -163,11 +165,11 @@ func (r *run) addAdmin(ctx context.Context) error {
 	return r.changeCluster(ctx, r.Admin.Keys, "cluster", "admin", "add", "--ssh-key=-", "--", r.Admin.Name)
 }
 
-func (s *survey) listUninstalled() []node {
+func (s *snapshot) listUninstalled() []node {
 	return s.selectNodes(func(n node) bool { return n.facts.Installed != s.want.Mode || len(n.facts.Defects) > 0 })
 }
 
-func (s *survey) describeInstall() string {
+func (s *snapshot) describeInstall() string {
 	if s.want.Mode == cluster.GanetiFull {
 		return describeFor("Install the hooks and the timer on %s", s.listUninstalled())
 	}

@@ -80,7 +80,7 @@ func (e *RefusedError) Error() string {
 
 // MakePlan runs all checks and returns what Apply would do. It changes nothing.
 func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
-	s, err := a.takeSurvey(ctx)
+	s, err := a.takeSnapshot(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -110,7 +110,7 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 	return p, nil
 }
 
-func (s *survey) planNode(n node) NodePlan {
+func (s *snapshot) planNode(n node) NodePlan {
 	gone := s.listRetiredLines(n)
 	kept := slices.DeleteFunc(slices.Clone(n.facts.ListKeyLines()), func(l ganeti.KeyLine) bool { return slices.Contains(gone, l) })
 	p := NodePlan{Name: n.Name, Candidate: n.Candidate, Retire: []RetiredLine{}, Keep: append([]ganeti.KeyLine{}, kept...)}
@@ -121,7 +121,7 @@ func (s *survey) planNode(n node) NodePlan {
 }
 
 // listNotes returns informational messages for the administrator, which do not block the adoption.
-func (s *survey) listNotes() []string {
+func (s *snapshot) listNotes() []string {
 	noPersonKey := s.explainNoPersonKey()
 	guessed := s.selectNodes(func(n node) bool {
 		return slices.ContainsFunc(s.planNode(n).Retire, func(l RetiredLine) bool { return l.Origin == ganeti.KeyNamedAfterNode })
@@ -137,7 +137,7 @@ func (s *survey) listNotes() []string {
 // listWarnings returns warnings about conditions that may make the adoption fail or be less secure. The
 // parameter found holds the SSH keys with which nodes can log in to each other independently of
 // Rolekey.
-func (s *survey) listWarnings(found status.MachineKeys) []string {
+func (s *snapshot) listWarnings(found status.MachineKeys) []string {
 	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {
 		if !k.Dismissed {

@@ -12,7 +12,7 @@ import (
 	"rolekey/tools/ganeti"
 )
 
-func (s *survey) describeProof() string {
+func (s *snapshot) describeProof() string {
 	return describeIf(!s.hasTakenOver() || len(s.listOutsiders()) > 0,
 		"Pin each node's own host key, and prove each candidate's login to each node with Rolekey's keys alone")
 }
@@ -21,7 +21,7 @@ func (s *survey) describeProof() string {
 //
 // There is one exception once Rolekey manages root's SSH keys. A node that the administrator has
 // demoted in Rolekey is meant to have no access, and is left out.
-func (s *survey) listProvers() []node {
+func (s *snapshot) listProvers() []node {
 	return s.selectNodes(func(n node) bool { return n.Candidate && !(s.hasTakenOver() && s.isHeld(n.Name)) })
 }
 
@@ -79,7 +79,7 @@ func (r *run) proveLogins(ctx context.Context) error {
 // attemptProof makes one attempt to pin the host keys and to test the SSH logins between nodes. It
 // returns the failures. A retry rewrites the pinned host keys on all nodes, because a node may not have
 // received all host keys before the previous attempt.
-func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
+func (s *snapshot) attemptProof(ctx context.Context, attempt int) []Problem {
 	unpinned := s.listUninstalled()
 	if attempt > 1 || len(s.listOutsiders()) > 0 {
 		unpinned = s.nodes
@@ -92,7 +92,7 @@ func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
 
 // tryLogins tests that each of the given nodes can log in to every Ganeti node with the given kind of
 // SSH keys. It returns a problem for each failure.
-func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []node) []Problem {
+func (s *snapshot) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []node) []Problem {
 	remedy := map[ganeti.KeyOwner]string{
 		ganeti.RolekeyKeys: "see rolekey cluster verify --all-pairs, and rolekey noded check on both nodes",
 		ganeti.GanetiKeys:  "Ganeti depends on Rolekey's keys, so adopt it without --people-only",

@@ -15,7 +15,7 @@ import (
 //
 // If the result is true, that flag still shows who manages root's keys. Any ganeti.Record on a node is
 // then a leftover from an earlier attempt.
-func (s *survey) beginsTakeover() bool {
+func (s *snapshot) beginsTakeover() bool {
 	return s.want.Mode == cluster.GanetiFull && !s.isFull() && !s.isProved()
 }
 
@@ -24,7 +24,7 @@ func (s *survey) beginsTakeover() bool {
 //
 // Rolekey 0.3.0 stored no such records. If that release has already taken over the keys, the previous
 // manager is unknown, and the result may be the zero Record.
-func (s *survey) planRecord() ganeti.Record {
+func (s *snapshot) planRecord() ganeti.Record {
 	stored := ganeti.FindRecord(s.cfg, s.indexFacts())
 	next := stored.MakeSuccessor(s.cfg, time.Now())
 	switch {
@@ -39,11 +39,11 @@ func (s *survey) planRecord() ganeti.Record {
 	return next
 }
 
-func (s *survey) listUnrecorded(record ganeti.Record) []node {
+func (s *snapshot) listUnrecorded(record ganeti.Record) []node {
 	return s.selectNodes(func(n node) bool { return record.IsStored() && !n.facts.Record.Changed.Equal(record.Changed) })
 }
 
-func (s *survey) describeNodeRecords() string {
+func (s *snapshot) describeNodeRecords() string {
 	record := s.planRecord()
 	what := map[ganeti.KeyManager]string{
 		ganeti.ManagedByGaneti: "that Ganeti manages root's keys (modify_ssh_setup is true)",
@@ -74,8 +74,8 @@ func (r *run) storeNodeRecords(ctx context.Context) error {
 // management of SSH keys back to Ganeti.
 //
 // The check is skipped if the operators distribute root's keys with their own tools. In that case,
-// takeSurvey has tested the logins with the operators' keys instead.
-func (s *survey) checkReleasable() []Problem {
+// takeSnapshot has tested the logins with the operators' keys instead.
+func (s *snapshot) checkReleasable() []Problem {
 	const renew = "/usr/sbin/gnt-cluster renew-crypto --new-ssh-keys"
 	if !s.beginsTakeover() || !s.cfg.ModifySSHSetup {
 		return nil

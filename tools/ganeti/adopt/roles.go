@@ -11,12 +11,12 @@ import (
 	"rolekey/internal/task"
 )
 
-func (s *survey) isCandidate(name cluster.Name) bool {
+func (s *snapshot) isCandidate(name cluster.Name) bool {
 	member, _ := s.findMember(name)
 	return member.MasterCandidate || (!s.hasCluster() && name == s.self)
 }
 
-func (s *survey) describeRoles() string {
+func (s *snapshot) describeRoles() string {
 	up := s.selectNodes(func(n node) bool { return n.Candidate && !s.isCandidate(n.Name) && !s.isHeld(n.Name) })
 	down := s.selectNodes(func(n node) bool { return !n.Candidate && s.isCandidate(n.Name) })
 	changes := slices.DeleteFunc([]string{describeFor("promote %s", up), describeFor("demote %s", down)}, func(s string) bool { return s == "" })
@@ -54,7 +54,7 @@ func (r *run) copyRolesOnce(ctx context.Context) (err error) {
 // if any grants are already defined, because the candidates would receive those grants without the
 // administrator's review. It is also skipped once an adoption has set up this machine or has taken over
 // the SSH keys.
-func (s *survey) describeConfirmation() string {
+func (s *snapshot) describeConfirmation() string {
 	return describeIf(s.state.Grants.Text == "" && s.findNode(s.self).facts.Installed == "" && !s.hasTakenOver(), "Confirm these candidates for later grants")
 }
 

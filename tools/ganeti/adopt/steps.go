@@ -8,7 +8,7 @@ import (
 
 // step is one part of an adoption.
 type step struct {
-	describe func(*survey) string // returns what the step would change, or "" if nothing
+	describe func(*snapshot) string // returns what the step would change, or "" if nothing
 	take     func(*run, context.Context) error
 	always   bool // run the step even if describe returns ""
 }
@@ -20,31 +20,31 @@ type step struct {
 // these two steps, neither Ganeti nor Rolekey would give keys to a node that Ganeti promotes.
 func listSteps(mode cluster.GanetiMode) []step {
 	var (
-		found    = step{describe: (*survey).describeCreation, take: (*run).createCluster}
-		join     = step{describe: (*survey).describeJoins, take: (*run).joinNodes}
-		settings = step{describe: (*survey).describeSettings, take: (*run).changeSettings}
-		record   = step{describe: (*survey).describeRecord, take: (*run).storeRecord}
-		roles    = step{describe: (*survey).describeRoles, take: (*run).copyRoles, always: true}
-		confirm  = step{describe: (*survey).describeConfirmation, take: (*run).confirmCandidates}
-		admin    = step{describe: (*survey).describeAdmin, take: (*run).addAdmin}
-		install  = step{describe: (*survey).describeInstall, take: (*run).installNodes}
-		recheck  = step{describe: func(*survey) string { return "" }, take: (*run).checkUnchanged, always: true}
+		found    = step{describe: (*snapshot).describeCreation, take: (*run).createCluster}
+		join     = step{describe: (*snapshot).describeJoins, take: (*run).joinNodes}
+		settings = step{describe: (*snapshot).describeSettings, take: (*run).changeSettings}
+		record   = step{describe: (*snapshot).describeRecord, take: (*run).storeRecord}
+		roles    = step{describe: (*snapshot).describeRoles, take: (*run).copyRoles, always: true}
+		confirm  = step{describe: (*snapshot).describeConfirmation, take: (*run).confirmCandidates}
+		admin    = step{describe: (*snapshot).describeAdmin, take: (*run).addAdmin}
+		install  = step{describe: (*snapshot).describeInstall, take: (*run).installNodes}
+		recheck  = step{describe: func(*snapshot) string { return "" }, take: (*run).checkUnchanged, always: true}
 	)
 
 	if mode == cluster.GanetiPeopleOnly {
 		return []step{found, join, settings, record, roles, confirm, admin, install, recheck}
 	}
 	return []step{
-		{describe: (*survey).describeNodeRecords, take: (*run).storeNodeRecords},
-		{describe: (*survey).describeOffer, take: (*run).offerOwnKeys},
+		{describe: (*snapshot).describeNodeRecords, take: (*run).storeNodeRecords},
+		{describe: (*snapshot).describeOffer, take: (*run).offerOwnKeys},
 		found, join, settings, record, roles, confirm, admin,
-		{describe: (*survey).describeSSH, take: (*run).turnSSHOn},
-		{describe: (*survey).describeProof, take: (*run).proveLogins, always: true},
+		{describe: (*snapshot).describeSSH, take: (*run).turnSSHOn},
+		{describe: (*snapshot).describeProof, take: (*run).proveLogins, always: true},
 		install,
-		{describe: (*survey).describeFlag, take: (*run).clearFlag},
+		{describe: (*snapshot).describeFlag, take: (*run).clearFlag},
 		recheck,
-		{describe: (*survey).describeRetirement, take: (*run).retireKeys},
-		{describe: (*survey).describeWithdrawal, take: (*run).withdrawOwnKeys},
+		{describe: (*snapshot).describeRetirement, take: (*run).retireKeys},
+		{describe: (*snapshot).describeWithdrawal, take: (*run).withdrawOwnKeys},
 		recheck,
 	}
 }

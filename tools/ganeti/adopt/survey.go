@@ -21,9 +21,9 @@ const (
 	stateRemoved      = "removed"
 )
 
-// survey is a snapshot of the Ganeti cluster and the Rolekey cluster. All checks and the adoption plan
+// snapshot is a snapshot of the Ganeti cluster and the Rolekey cluster. All checks and the adoption plan
 // are derived from it.
-type survey struct {
+type snapshot struct {
 	want     Options
 	self     cluster.Name
 	cfg      ganeti.Config
@@ -54,16 +54,16 @@ type node struct {
 	obstacles  []ganeti.Obstacle // faults that would hinder a full adoption
 }
 
-// takeSurvey inspects Ganeti's nodes and the Rolekey cluster without changing anything. It must run on
+// takeSnapshot inspects Ganeti's nodes and the Rolekey cluster without changing anything. It must run on
 // Ganeti's master, the only node whose Ganeti configuration is sure to be current. On any other
-// machine, takeSurvey fails before contacting a node.
-func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
+// machine, takeSnapshot fails before contacting a node.
+func (a *Adopter) takeSnapshot(ctx context.Context) (*snapshot, error) {
 	cfg, err := a.readConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	s := &survey{want: a.Options, self: a.Self, cfg: cfg, machines: a.Connect(cfg), nodes: make([]node, len(cfg.Nodes))}
+	s := &snapshot{want: a.Options, self: a.Self, cfg: cfg, machines: a.Connect(cfg), nodes: make([]node, len(cfg.Nodes))}
 	task.ForEach(cfg.Nodes, maxParallel, func(i int, n ganeti.Node) { s.nodes[i] = a.inspectNode(ctx, n, s.machines[n.Name]) })
 	s.keys = ganeti.CollectKeys(cfg, s.indexFacts())
 
@@ -118,7 +118,7 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	return n
 }
 
-func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
+func (s *snapshot) indexFacts() map[cluster.Name]ganeti.Facts {
 	facts := map[cluster.Name]ganeti.Facts{}
 	for _, n := range s.selectNodes(node.hasFacts) {
 		facts[n.Name] = n.facts
@@ -129,7 +129,7 @@ func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 // findMachineKeys finds the SSH keys with which root on one node can log in to another node
 // independently of Rolekey. With --people-only the result is empty, because Rolekey then makes no
 // promise about SSH access between nodes.
-func (s *survey) findMachineKeys(ctx context.Context) status.MachineKeys {
+func (s *snapshot) findMachineKeys(ctx context.Context) status.MachineKeys {
 	if s.want.Mode != cluster.GanetiFull {
 		return status.MachineKeys{Keys: []status.MachineKey{}}
 	}
@@ -141,63 +141,63 @@ func (n node) hasFacts() bool { return !n.Offline && n.err == nil }
 func (n node) isMember() bool { return n.status.State == stateMember }
 
 // findNode returns the Ganeti node with the given name, or the zero value if there is none.
-func (s *survey) findNode(name cluster.Name) node {
+func (s *snapshot) findNode(name cluster.Name) node {
 	if i := slices.IndexFunc(s.nodes, func(n node) bool { return n.Name == name }); i >= 0 {
 		return s.nodes[i]
 	}
 	return node{}
 }
 
-func (s *survey) selectNodes(matches func(node) bool) []node {
+func (s *snapshot) selectNodes(matches func(node) bool) []node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), func(n node) bool { return !matches(n) })
 }
 
 // findMember looks up name in the Rolekey master's list of nodes.
-func (s *survey) findMember(name cluster.Name) (_ wire.Node, listed bool) {
+func (s *snapshot) findMember(name cluster.Name) (_ wire.Node, listed bool) {
 	if i := slices.IndexFunc(s.state.Nodes, func(n wire.Node) bool { return n.Name == name }); i >= 0 {
 		return s.state.Nodes[i], true
 	}
 	return wire.Node{}, false
 }
 
-func (s *survey) findPerson(name string) (_ wire.Person, listed bool) {
+func (s *snapshot) findPerson(name string) (_ wire.Person, listed bool) {
 	if i := slices.IndexFunc(s.state.People, func(p wire.Person) bool { return p.Name == name }); i >= 0 {
 		return s.state.People[i], true
 	}
 	return wire.Person{}, false
 }
 
-func (s *survey) hasCluster() bool { return s.state.Info.Name != "" }
+func (s *snapshot) hasCluster() bool { return s.state.Info.Name != "" }
 
-func (s *survey) isFull() bool { return s.state.Record.Mode == cluster.GanetiFull }
+func (s *snapshot) isFull() bool { return s.state.Record.Mode == cluster.GanetiFull }
 
 // isSSHOn reports whether the adoption is recorded as full and the cluster's settings let master
 // candidates log in to all nodes with Rolekey's keys.
-func (s *survey) isSSHOn() bool {
+func (s *snapshot) isSSHOn() bool {
 	return s.isFull() && s.state.Info.ModifySSHSetup && s.state.Info.Rolekey.SSHReach == cluster.ReachCandidates
 }
 
 // isProved reports whether the SSH logins between nodes have already been tested successfully with
 // Rolekey's keys and the pinned host keys. Rolekey installs its Ganeti hooks only after that test, so
 // isProved checks whether any master candidate has these hooks.
-func (s *survey) isProved() bool {
+func (s *snapshot) isProved() bool {
 	return slices.ContainsFunc(s.nodes, func(n node) bool { return n.Candidate && n.facts.Installed == cluster.GanetiFull })
 }
 
 // hasTakenOver reports whether the adoption has gone so far that Ganeti's SSH logins may depend on
 // Rolekey. Checking that Ganeti's modify_ssh_setup flag is off would not be enough. The flag is also
 // off in clusters whose operators distribute the keys with their own tools.
-func (s *survey) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
+func (s *snapshot) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
 
 // isHeld reports whether "rolekey ganeti sync" is barred from promoting the named node. That is the
 // case, for example, if the administrator has demoted or drained the node in Rolekey.
-func (s *survey) isHeld(name cluster.Name) bool {
+func (s *snapshot) isHeld(name cluster.Name) bool {
 	return slices.ContainsFunc(s.state.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name && n.Held })
 }
 
 // listRetiredLines returns the lines of n's authorized_keys that the adoption removes: Ganeti's lines
 // in a full adoption, and none otherwise.
-func (s *survey) listRetiredLines(n node) (gone []ganeti.KeyLine) {
+func (s *snapshot) listRetiredLines(n node) (gone []ganeti.KeyLine) {
 	if s.want.Mode == cluster.GanetiFull {
 		gone, _ = s.keys.SplitLines(n.facts.Authorized)
 	}

@@ -73,7 +73,7 @@ func (r *run) verifyCluster(ctx context.Context) error {
 	return err
 }
 
-func (s *survey) fetchVerifyReport(ctx context.Context) (report verifyReport, err error) {
+func (s *snapshot) fetchVerifyReport(ctx context.Context) (report verifyReport, err error) {
 	m, err := s.findMaster()
 	if err != nil {
 		return report, err

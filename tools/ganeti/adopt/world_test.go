@@ -230,7 +230,7 @@ func (w *world) copyRoles(config string) error {
 	}
 	for _, n := range cfg.Nodes {
 		if member := w.findMember(n.Name); member != nil {
-			member.MasterCandidate = n.Candidate && !(&survey{state: w.state}).isHeld(n.Name)
+			member.MasterCandidate = n.Candidate && !(&snapshot{state: w.state}).isHeld(n.Name)
 		}
 	}
 	if !w.findMember(w.state.Info.Master).MasterCandidate {

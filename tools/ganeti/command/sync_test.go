@@ -48,7 +48,7 @@ func TestStatusExitsWithZeroOnlyIfAllIsKnownAndWell(t *testing.T) {
 	const text = "bad\x1b[2J\nERROR"
 	unknown := finding.Finding{Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: text}
 	held := finding.Finding{Code: finding.Code(wire.GanetiRoleDiffers), Severity: finding.Warning}
-	survey := status.Survey{Config: ganeti.Config{Nodes: []ganeti.Node{{Name: "node1"}}}}
+	snapshot := status.Snapshot{Config: ganeti.Config{Nodes: []ganeti.Node{{Name: "node1"}}}}
 	for _, c := range []struct {
 		findings finding.List
 		want     int
@@ -56,7 +56,7 @@ func TestStatusExitsWithZeroOnlyIfAllIsKnownAndWell(t *testing.T) {
 		for _, asJSON := range []bool{false, true} {
 			var out bytes.Buffer
 			a := &app{out: &safetext.Writer{Out: &out}, asJSON: asJSON}
-			code := a.reportError(a.printStatus(status.Report{Survey: survey, Findings: c.findings}, "node1"))
+			code := a.reportError(a.printStatus(status.Report{Snapshot: snapshot, Findings: c.findings}, "node1"))
 			if got := out.String(); code != c.want || !strings.Contains(got, "node1") || strings.Contains(got, "\x1b") || strings.Contains(got, "\nERROR\n") {
 				t.Errorf("%+v: exit %d, %q", c.findings, code, got)
 			}

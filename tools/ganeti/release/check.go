@@ -25,7 +25,7 @@ func (r *run) checkClusters() error {
 
 // checkRecord compares Ganeti's configuration with Rolekey's record of the adoption. It returns an
 // error if the configuration belongs to a different Ganeti cluster or has outdated roles.
-func (s *survey) checkRecord() error {
+func (s *snapshot) checkRecord() error {
 	switch {
 	case s.record.Mode == "":
 		return nil
@@ -41,7 +41,7 @@ func (s *survey) checkRecord() error {
 // checkOldConfig handles the case that Rolekey has seen a newer Ganeti configuration than the local
 // one, as after a restore from a backup. It accepts the local configuration if most nodes answer and no
 // demoted node would become a candidate again.
-func (s *survey) checkOldConfig() error {
+func (s *snapshot) checkOldConfig() error {
 	old := fmt.Sprintf("Ganeti's configuration on this node is old (serial number %d; Rolekey has seen %d)", s.cfg.Serial, s.record.Serial)
 	if 2*len(s.listReached()) <= len(s.cfg.Nodes) {
 		return cluster.Errorf(cluster.CodeConflict, "%s, and most nodes do not answer", old).WithHint("run the command on Ganeti's current master")
@@ -55,7 +55,7 @@ func (s *survey) checkOldConfig() error {
 	return nil
 }
 
-func (s *survey) findRecord(name cluster.Name) wire.GanetiNode {
+func (s *snapshot) findRecord(name cluster.Name) wire.GanetiNode {
 	return rolesync.View{Record: s.record}.FindRecord(name)
 }
 
@@ -85,7 +85,7 @@ func (r *run) checkReach() error {
 
 // checkHeld returns an error if a node is still a candidate in Ganeti although the administrator has
 // demoted it in Rolekey. Restoring Ganeti's keys would undo that demotion.
-func (s *survey) checkHeld() error {
+func (s *snapshot) checkHeld() error {
 	for _, n := range s.cfg.Nodes {
 		if n.Candidate && s.findRecord(n.Name).Held {
 			return cluster.Errorf(cluster.CodeConflict,
@@ -102,7 +102,7 @@ func (s *survey) checkHeld() error {
 //
 // The check is skipped if Ganeti already manages the SSH keys again, because Ganeti may since have
 // added candidates that were never in Rolekey.
-func (s *survey) checkRecorded() error {
+func (s *snapshot) checkRecorded() error {
 	if len(s.record.Nodes) == 0 || s.cfg.ModifySSHSetup {
 		return nil
 	}

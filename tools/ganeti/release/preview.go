@@ -72,7 +72,7 @@ func (r *run) printLosses(ctx context.Context) {
 
 // listNodesWithoutEmergencyKey returns the nodes on which the administrator has no emergency key, meaning an
 // unrestricted key for root that belongs to neither Ganeti nor Rolekey.
-func (s *survey) listNodesWithoutEmergencyKey() (names []string) {
+func (s *snapshot) listNodesWithoutEmergencyKey() (names []string) {
 	known := ganeti.CollectKeys(s.cfg, s.facts)
 	for _, n := range s.listReached() {
 		if len(known.ListEmergencyKeys(s.facts[n.Name])) == 0 {

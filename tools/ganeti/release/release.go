@@ -73,7 +73,7 @@ type Open struct {
 type run struct {
 	Env
 	Options
-	survey
+	snapshot
 	keysReturned bool
 	open         []Open
 	keepers      keepers

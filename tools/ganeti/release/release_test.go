@@ -231,7 +231,7 @@ func TestRestoredConfiguration(t *testing.T) {
 
 func TestOlderConfigurationHidesNoDemotion(t *testing.T) {
 	w := newAdoptedWorld(t)
-	s := survey{cfg: w.Config, record: w.record}
+	s := snapshot{cfg: w.Config, record: w.record}
 	s.record.Serial = s.cfg.Serial + 1
 	for held, want := range map[bool]int{false: 1, true: 0} {
 		s.record.Nodes = []wire.GanetiNode{{Name: node3, Role: cluster.GanetiCandidate, Held: held}}

@@ -19,8 +19,8 @@ import (
 // begins to drop logins (MaxStartups).
 const parallelCalls = 8
 
-// survey holds the information that the command has collected about the Ganeti and Rolekey clusters.
-type survey struct {
+// snapshot holds the information that the command has collected about the Ganeti and Rolekey clusters.
+type snapshot struct {
 	cfg      ganeti.Config
 	machines map[cluster.Name]ganeti.Machine
 	facts    map[cluster.Name]ganeti.Facts
@@ -115,11 +115,11 @@ func (r *run) changeNodes(ctx context.Context, nodes []ganeti.Node, change func(
 }
 
 // listReached returns the nodes that have answered every call.
-func (s *survey) listReached() []ganeti.Node {
+func (s *snapshot) listReached() []ganeti.Node {
 	return selectNodes(s.cfg.Nodes, func(n ganeti.Node) bool { return s.missing[n.Name] == nil })
 }
 
-func (s *survey) listReachedCandidates() []ganeti.Node {
+func (s *snapshot) listReachedCandidates() []ganeti.Node {
 	return selectNodes(s.listReached(), func(n ganeti.Node) bool { return n.Candidate })
 }
 
@@ -127,13 +127,13 @@ func selectNodes(nodes []ganeti.Node, keep func(ganeti.Node) bool) []ganeti.Node
 	return slices.DeleteFunc(slices.Clone(nodes), func(n ganeti.Node) bool { return !keep(n) })
 }
 
-func (s *survey) isGanetiNode(name cluster.Name) bool {
+func (s *snapshot) isGanetiNode(name cluster.Name) bool {
 	return slices.ContainsFunc(s.cfg.Nodes, func(n ganeti.Node) bool { return n.Name == name })
 }
 
 // listMissing returns an Open entry, with a remedy, for each node for which a call has failed. The
 // command cannot finish until these nodes work.
-func (s *survey) listMissing() (open []Open) {
+func (s *snapshot) listMissing() (open []Open) {
 	for _, n := range s.cfg.Nodes {
 		err := s.missing[n.Name]
 		if err == nil {
@@ -155,7 +155,7 @@ func (s *survey) listMissing() (open []Open) {
 	return open
 }
 
-func (s *survey) hasMachine(matches func(ganeti.Facts) bool) bool {
+func (s *snapshot) hasMachine(matches func(ganeti.Facts) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.facts)), matches)
 }
 
@@ -165,7 +165,7 @@ func (s *survey) hasMachine(matches func(ganeti.Facts) bool) bool {
 //
 // That flag alone cannot answer the question. It is off while Rolekey manages the keys, but also in a
 // Ganeti cluster created with --no-ssh-init.
-func (s *survey) needsKeys() bool {
+func (s *snapshot) needsKeys() bool {
 	if s.record.Mode == cluster.GanetiFull ||
 		s.hasMachine(func(f ganeti.Facts) bool { return f.Installed == cluster.GanetiFull || f.OffersOwnKey }) {
 		return true
@@ -178,6 +178,6 @@ func (s *survey) needsKeys() bool {
 
 // isAdopted reports whether the cluster's state or any machine shows that Rolekey has adopted Ganeti,
 // even partly.
-func (s *survey) isAdopted() bool {
+func (s *snapshot) isAdopted() bool {
 	return s.record.Mode != "" || s.needsKeys() || s.hasMachine(func(f ganeti.Facts) bool { return f.Installed != "" || f.Record.IsStored() })
 }

@@ -95,7 +95,7 @@ func (r *run) checkDemotionsCopied(ctx context.Context) bool {
 // "rolekey ganeti sync" does not update that copy from a configuration with a lower serial number. If
 // Ganeti has such a configuration, listUncopied leaves out the nodes that the administrator has demoted
 // directly in Rolekey.
-func (s *survey) listUncopied() (names []cluster.Name) {
+func (s *snapshot) listUncopied() (names []cluster.Name) {
 	isOlder := rolesync.IsOlder(s.cfg, s.record)
 	if !isOlder && rolesync.CheckConfig(s.cfg, s.record) != "" {
 		return nil

@@ -75,7 +75,7 @@ func compareLevels(t *testing.T, c *vcluster.Cluster) {
 
 		view, err := master.Observe(ctx)
 		mustSucceed(t, err)
-		found := Compare(Survey{Config: cfg, View: view}).SelectCode(finding.Code(wire.GanetiRoleDiffers), finding.Code(wire.GanetiNodeRemoved))
+		found := Compare(Snapshot{Config: cfg, View: view}).SelectCode(finding.Code(wire.GanetiRoleDiffers), finding.Code(wire.GanetiNodeRemoved))
 		mustSucceed(t, master.StoreReport(ctx, Report{Findings: found}.ListRecords()))
 
 		var status wire.Status

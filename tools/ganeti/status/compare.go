@@ -26,8 +26,8 @@ const (
 	syncCommand   = "rolekey ganeti sync"
 )
 
-// Survey is a snapshot of the Ganeti and Rolekey clusters. It is the input of Compare.
-type Survey struct {
+// Snapshot is a snapshot of the Ganeti and Rolekey clusters. It is the input of Compare.
+type Snapshot struct {
 	Config      ganeti.Config // the configuration read from Ganeti's master
 	View        rolesync.View
 	Facts       map[cluster.Name]ganeti.Facts
@@ -45,14 +45,14 @@ type Survey struct {
 
 // comparison accumulates the findings while Compare examines a Survey.
 type comparison struct {
-	Survey
+	Snapshot
 	findings finding.List
 }
 
 // Compare returns the problems and the differences between Ganeti and Rolekey that s shows. Errors come
 // first; otherwise the findings are in the order of wire.GanetiCodes.
-func Compare(s Survey) finding.List {
-	c := &comparison{Survey: s}
+func Compare(s Snapshot) finding.List {
+	c := &comparison{Snapshot: s}
 	if s.IsOlder() {
 		c.addOlder()
 		return c.findings
@@ -209,11 +209,11 @@ func (c *comparison) checkVoters() {
 	}
 }
 
-func (s Survey) isOnline(name cluster.Name) bool {
+func (s Snapshot) isOnline(name cluster.Name) bool {
 	return slices.ContainsFunc(s.Config.Nodes, func(n ganeti.Node) bool { return n.Name == name && !n.Offline })
 }
 
-func (s Survey) isFull() bool { return s.View.Record.Mode == cluster.GanetiFull }
+func (s Snapshot) isFull() bool { return s.View.Record.Mode == cluster.GanetiFull }
 
 // adviseFinish returns the remedies for a problem left by an interrupted "rolekey ganeti adopt" or
 // "rolekey ganeti release": run one of the two again.

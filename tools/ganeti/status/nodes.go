@@ -163,14 +163,14 @@ func (c *comparison) checkSetup(n ganeti.Node, facts ganeti.Facts) {
 
 // LacksSetup reports whether node has joined Rolekey and was found to lack part of the Ganeti
 // integration: a hook, the sync timer or the pinning of host keys.
-func (s Survey) LacksSetup(node cluster.Name) bool {
+func (s Snapshot) LacksSetup(node cluster.Name) bool {
 	facts, known := s.Facts[node]
 	return known && s.View.FindMember(node).Joined && (facts.Installed != s.View.Record.Mode || len(facts.Defects) > 0)
 }
 
 // IsOutvoted reports whether most of the nodes that answered consider a node other than s.Config.Master
 // to be Ganeti's master.
-func (s Survey) IsOutvoted() bool {
+func (s Snapshot) IsOutvoted() bool {
 	others := 0
 	for _, facts := range s.Facts {
 		if facts.Master != s.Config.Master {

@@ -13,7 +13,7 @@ import (
 
 // IsOlder reports whether sync ignores Ganeti's configuration only because it is older than the one
 // that Rolekey has recorded.
-func (s Survey) IsOlder() bool { return rolesync.IsOlder(s.Config, s.View.Record) }
+func (s Snapshot) IsOlder() bool { return rolesync.IsOlder(s.Config, s.View.Record) }
 
 // CheckOlder returns the same report as Check, and true, if Ganeti's configuration is older than the
 // one that Rolekey last copied. Otherwise it returns false without inspecting any node.
@@ -23,7 +23,7 @@ func (src Source) CheckOlder(ctx context.Context) (Report, bool) {
 	if viewErr != nil || err != nil || !rolesync.IsOlder(cfg, v.Record) {
 		return Report{}, false
 	}
-	s := Survey{Config: cfg, View: v, Poll: rolesync.PollNodes(ctx, cfg, src.Connect(cfg))}
+	s := Snapshot{Config: cfg, View: v, Poll: rolesync.PollNodes(ctx, cfg, src.Connect(cfg))}
 	return Report{s, Compare(s)}, true
 }
 

@@ -30,7 +30,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 		}
 	}
 
-	if err := u.distributeRecord(ctx, r.Survey, fingerprints); err != nil {
+	if err := u.distributeRecord(ctx, r.Snapshot, fingerprints); err != nil {
 		return err
 	}
 
@@ -54,7 +54,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 //
 // If any node could not be fully checked, some keys may have been missed. In that case, a node's stored
 // keys are replaced only if this check found a key for that node.
-func (s Survey) planRecord(dismissed []string) ganeti.Record {
+func (s Snapshot) planRecord(dismissed []string) ganeti.Record {
 	stored := ganeti.FindRecord(s.Config, s.Facts)
 	next := stored.MakeSuccessor(s.Config, time.Now())
 	next.Dismissed = slices.Compact(slices.Sorted(slices.Values(append(next.Dismissed, dismissed...))))
@@ -71,7 +71,7 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 
 // distributeRecord writes the result of planRecord to the nodes that do not have it, such as new nodes.
 // It acts only if Rolekey manages the SSH keys of the Ganeti cluster (mode GanetiFull).
-func (u Upkeep) distributeRecord(ctx context.Context, s Survey, dismissed []string) error {
+func (u Upkeep) distributeRecord(ctx context.Context, s Snapshot, dismissed []string) error {
 	record := s.planRecord(dismissed)
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {
 		return s.Facts[n].Record.Changed.Equal(record.Changed)

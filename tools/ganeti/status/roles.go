@@ -16,7 +16,7 @@ type NodeRoles struct {
 }
 
 // ListRoles returns the roles of every node that is in Ganeti or in Rolekey, sorted by name.
-func (s Survey) ListRoles() []NodeRoles {
+func (s Snapshot) ListRoles() []NodeRoles {
 	var names []cluster.Name
 	for _, n := range s.Config.Nodes {
 		names = append(names, n.Name)
@@ -34,7 +34,7 @@ func (s Survey) ListRoles() []NodeRoles {
 	return list
 }
 
-func (s Survey) nameGanetiRole(name cluster.Name) string {
+func (s Snapshot) nameGanetiRole(name cluster.Name) string {
 	i := slices.IndexFunc(s.Config.Nodes, func(n ganeti.Node) bool { return n.Name == name })
 	switch {
 	case s.Config.UUID == "":
@@ -55,7 +55,7 @@ func (s Survey) nameGanetiRole(name cluster.Name) string {
 	return "regular"
 }
 
-func (s Survey) nameRolekeyRole(name cluster.Name) string {
+func (s Snapshot) nameRolekeyRole(name cluster.Name) string {
 	switch m := s.View.FindMember(name); {
 	case !m.Joined:
 		return "none"

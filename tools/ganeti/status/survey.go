@@ -18,18 +18,18 @@ import (
 const (
 	maxParallel  = 32 // maximum number of concurrent SSH logins to nodes
 	inspectLimit = 30 * time.Second
-	// settleTime is how long Check waits for a change in progress before it compares again. Ganeti
+	// recheckDelay is how long Check waits for a change in progress before it compares again. Ganeti
 	// writes its configuration first, and within seconds updates its ssconf files and runs its hook.
-	settleTime  = 3 * time.Second
-	maxAttempts = 3
+	recheckDelay = 3 * time.Second
+	maxAttempts  = 3
 )
 
 // Source provides the functions with which Check reads the state of Ganeti, Rolekey and the machines.
 type Source struct {
-	ReadConfig func(context.Context) (ganeti.Config, error) // reads the configuration from Ganeti's master
-	Observe    func(context.Context) (rolesync.View, error)
-	Connect    func(ganeti.Config) map[cluster.Name]ganeti.Machine
-	SettleTime time.Duration // delay before Check repeats a comparison
+	ReadConfig   func(context.Context) (ganeti.Config, error) // reads the configuration from Ganeti's master
+	Observe      func(context.Context) (rolesync.View, error)
+	Connect      func(ganeti.Config) map[cluster.Name]ganeti.Machine
+	RecheckDelay time.Duration // delay before Check repeats a comparison
 
 	followsSync bool // true if the check runs right after a sync of the roles
 }
@@ -43,15 +43,15 @@ func NewSource(opts host.SSHOptions, observe func(context.Context) (rolesync.Vie
 		ReadConfig: func(ctx context.Context) (ganeti.Config, error) {
 			return rolesync.FetchConfig(ctx, local, self, master, opts)
 		},
-		Connect:    func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, opts) },
-		Observe:    observe,
-		SettleTime: settleTime,
+		Connect:      func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, opts) },
+		Observe:      observe,
+		RecheckDelay: recheckDelay,
 	}, err
 }
 
 // Report is the result of comparing Rolekey with Ganeti: the collected data and the findings.
 type Report struct {
-	Survey
+	Snapshot
 	Findings finding.List
 }
 
@@ -66,11 +66,11 @@ func (r Report) ListOmittedChecks() []string {
 }
 
 // Check compares Rolekey with Ganeti. If a difference could be due to a change in progress, Check
-// reports it only if it is still there after SettleTime. A failure to read Ganeti's configuration is
+// reports it only if it is still there after RecheckDelay. A failure to read Ganeti's configuration is
 // reported as a finding, whereas a failure to read Rolekey's state is returned as an error.
 func (src Source) Check(ctx context.Context) (r Report, err error) {
 	for attempt := 1; ; attempt++ {
-		last := r.Survey
+		last := r.Snapshot
 		if r, err = src.checkOnce(ctx, last.Failures); err != nil || r.IsOlder() || !slices.ContainsFunc(r.Findings, mayBeTransient) {
 			return r, err
 		}
@@ -80,10 +80,10 @@ func (src Source) Check(ctx context.Context) (r Report, err error) {
 		}
 		if attempt == maxAttempts {
 			r.Changing = true
-			return Report{r.Survey, Compare(r.Survey)}, nil
+			return Report{r.Snapshot, Compare(r.Snapshot)}, nil
 		}
 
-		if err := task.Pause(ctx, src.SettleTime, nil); err != nil {
+		if err := task.Pause(ctx, src.RecheckDelay, nil); err != nil {
 			return r, err
 		}
 	}
@@ -110,7 +110,7 @@ func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string)
 		return r, err
 	}
 	if r.Config, err = src.readConfigWithin(ctx); err != nil {
-		return Report{Survey{View: r.View}, listUnchecked(rolesync.Describe(err))}, ctx.Err()
+		return Report{Snapshot{View: r.View}, listUnchecked(rolesync.Describe(err))}, ctx.Err()
 	}
 
 	if rolesync.CheckConfig(r.Config, r.View.Record) == "" {
@@ -120,7 +120,7 @@ func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string)
 	}
 
 	r.AwaitsSync = !src.followsSync && time.Since(r.View.Record.Report.Time).Abs() <= 3*cleanReportAge
-	r.Findings = Compare(r.Survey)
+	r.Findings = Compare(r.Snapshot)
 	return r, ctx.Err()
 }
 
@@ -130,7 +130,7 @@ func (src Source) readConfigWithin(ctx context.Context) (ganeti.Config, error) {
 	return src.ReadConfig(ctx)
 }
 
-func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]ganeti.Machine, failed map[cluster.Name]string) {
+func (s *Snapshot) inspectNodes(ctx context.Context, machines map[cluster.Name]ganeti.Machine, failed map[cluster.Name]string) {
 	s.Facts = map[cluster.Name]ganeti.Facts{}
 	s.Failures = map[cluster.Name]string{}
 	maps.Copy(s.Failures, failed)

@@ -50,21 +50,21 @@ func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 	// Renew the report sooner if it has an error or an unchecked online node. "rolekey cluster status"
 	// shows the stored report, and should not call a node unchecked long after it has rebooted.
 	needsRecheck := func(f wire.GanetiFinding) bool {
-		return !f.Warning || (f.Code == wire.GanetiUnchecked && Survey{Config: cfg}.isOnline(f.Node))
+		return !f.Warning || (f.Code == wire.GanetiUnchecked && Snapshot{Config: cfg}.isOnline(f.Node))
 	}
 	limit := cleanReportAge
 	if slices.ContainsFunc(v.Record.Report.Findings, needsRecheck) {
 		limit = faultyReportAge
 	}
-	stamp, _ := atomicfile.ReadSmall(u.locateStamp())
-	return now.Sub(v.Record.Report.Time).Abs() >= limit || string(stamp) != makeStamp(cfg, v)
+	fingerprint, _ := atomicfile.ReadSmall(u.locateFingerprint())
+	return now.Sub(v.Record.Report.Time).Abs() >= limit || string(fingerprint) != makeFingerprint(cfg, v)
 }
 
-func (u Upkeep) locateStamp() string { return filepath.Join(u.RunDir, "ganeti-report") }
+func (u Upkeep) locateFingerprint() string { return filepath.Join(u.RunDir, "ganeti-report") }
 
-// makeStamp returns a digest of the state of Ganeti and Rolekey that a report depends on, as far as it
+// makeFingerprint returns a digest of the state of Ganeti and Rolekey that a report depends on, as far as it
 // is known without logging in to the nodes. IsDue uses the digest to detect changes.
-func makeStamp(cfg ganeti.Config, v rolesync.View) string {
+func makeFingerprint(cfg ganeti.Config, v rolesync.View) string {
 	cfg.Serial = 0
 	text, _ := json.Marshal(cfg) // cannot fail: cfg has only plain fields
 	text = fmt.Appendln(text, v.Record.Mode, v.Record.Nodes, v.MayPromote)
@@ -86,7 +86,7 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 		return nil, nil, fmt.Errorf("most nodes do not take %s for Ganeti's master", r.Config.Master)
 	}
 
-	if setUp, open, err = u.setUpNodes(ctx, r.Survey); err == nil && len(setUp) > 0 {
+	if setUp, open, err = u.setUpNodes(ctx, r.Snapshot); err == nil && len(setUp) > 0 {
 		r, err = u.Check(ctx)
 	}
 
@@ -94,17 +94,17 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 		err = u.Store(ctx, r.ListRecords())
 	}
 	if err == nil {
-		err = u.distributeRecord(ctx, r.Survey, nil)
+		err = u.distributeRecord(ctx, r.Snapshot, nil)
 	}
 	if err == nil {
-		err = atomicfile.Write(u.locateStamp(), []byte(makeStamp(r.Config, r.View)), atomicfile.Derived(0o600))
+		err = atomicfile.Write(u.locateFingerprint(), []byte(makeFingerprint(r.Config, r.View)), atomicfile.Derived(0o600))
 	}
 	return setUp, open, err
 }
 
 // setUpNodes installs the Ganeti hooks, the sync timer and the host key pinning on the nodes that lack
 // them. It does nothing while "rolekey ganeti adopt" or "release" is unfinished.
-func (u Upkeep) setUpNodes(ctx context.Context, s Survey) (setUp []cluster.Name, open []rolesync.Issue, err error) {
+func (u Upkeep) setUpNodes(ctx context.Context, s Snapshot) (setUp []cluster.Name, open []rolesync.Issue, err error) {
 	mode := s.View.Record.Mode
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool { return !s.LacksSetup(n) })
 	if len(lacking) == 0 || (mode == cluster.GanetiFull && s.Config.ModifySSHSetup) {
