@@ -34,7 +34,7 @@ type delivery struct {
 
 // deliver implements Deliver in three stages:
 //  1. Without a lock, verify the maps, so that a flood of invalid maps cannot delay a valid one.
-//  2. Under the lock k.turn, put the newest valid map in force (Effects.Revoke).
+//  2. Under the lock k.installLock, put the newest valid map in force (Effects.Revoke).
 //  3. Under the lock k.disk, apply that map (Effects.Apply) and store it.
 //
 // The locks are separate so that storing one map does not keep the next from coming into force.
@@ -77,7 +77,7 @@ func (k *Keeper) enforceAndAcknowledge(ctx context.Context) Ack {
 }
 
 // enforceNewer puts the newest valid map of d in force, and returns the map that was in force before.
-// The caller must hold the lock k.turn, which enforceNewer releases.
+// The caller must hold the lock k.installLock, which enforceNewer releases.
 //
 // The caller has already verified d. The argument seen is the view used for that verification, and the
 // arguments taken and err are the accepted maps and the error. If the current map has changed since

@@ -232,7 +232,7 @@ func (k *Keeper) Left() time.Duration {
 // active, and does not allocate.
 func (k *Keeper) Fresh() bool { return k.Left() > 0 }
 
-// acquireLock acquires the given channel lock, k.turn or k.disk. It returns an error if ctx is done
+// acquireLock acquires the given channel lock, k.installLock or k.disk. It returns an error if ctx is done
 // while it waits. A free lock is acquired even if ctx is already done.
 func (k *Keeper) acquireLock(ctx context.Context, installLock chan struct{}) error {
 	select {

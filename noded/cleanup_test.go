@@ -21,7 +21,7 @@ func TestG4DisabledLineEndsConnections(t *testing.T) {
 		w.admins(people...)
 		w.mustPush(id)
 	}
-	h.stop() // so that no sweep is under way
+	h.stop() // so that no cleanup pass is under way
 	h.up()
 	w.mustPush(id)
 	h.appendKeys(string(ssh.MarshalAuthorizedKey(d.Keys["alice"].PublicKey())))

@@ -106,7 +106,7 @@ func describeEmergencyKeys(found sshfiles.EmergencyKeys) readiness.Node {
 }
 
 // listPossibleEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey,
-// or may do so, for "rolekey ganeti". A doubt must not block an adoption, because many Ganeti sites admit
+// or may do so, for "rolekey ganeti". An uncertainty must not block an adoption, because many Ganeti sites admit
 // root only from their own networks.
 func listPossibleEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) ([]string, *readiness.Obstacle) {
 	found := files.ListEmergencyKeys(ctx, set)

@@ -1,7 +1,7 @@
 // Package pki creates and verifies the cluster's certificates, join tokens and proofs of key
 // possession. The formats are specified in pki/README.rst.
 //
-// An admission is the exchange in which a new node uses its join token, and an admission record is what
+// A join is the exchange in which a new node uses its join token, and a join token record is what
 // the cluster stores about that token. A pin is the SHA-256 hash by which the cluster recognizes a
 // particular public key or certificate.
 //

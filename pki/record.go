@@ -25,7 +25,7 @@ const (
 	RecordRevoked RecordState = "revoked"
 )
 
-// Record is an admission record: the data that the cluster stores about one join token. Methods that
+// Record is a join token record: the data that the cluster stores about one join token. Methods that
 // change its state return an updated copy and leave the receiver unchanged.
 type Record struct {
 	ID        cluster.UUID      `json:"id"`
@@ -39,7 +39,7 @@ type Record struct {
 	Node      cluster.NodeID    `json:"node"`           // UUID that the joining node will get
 	Actor     string            `json:"actor"`          // who requested the join token
 
-	// Wishes holds the administrator's settings for the new node. It requires feature level 2.
+	// NodeOptions holds the administrator's settings for the new node. It requires feature level 2.
 	NodeOptions
 
 	// Remote is true if the join token was requested over the remote API. It is recorded from feature

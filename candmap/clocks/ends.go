@@ -15,7 +15,7 @@ type Margin struct {
 }
 
 // StateEnd returns the expiry time to show to users, which is expiry plus the allowed clock difference.
-// It returns the zero time if expiry is zero or m.Doubt is set.
+// It returns the zero time if expiry is zero or m.Uncertainty is set.
 func (m Margin) StateEnd(expiry time.Time) time.Time {
 	if expiry.IsZero() || m.Uncertainty != "" {
 		return time.Time{}

@@ -55,10 +55,10 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 }
 
 // groupCompletions groups the nodes that have completed the same revocations. The parameter all
-// holds each node's clearance, the record of its completed revocations.
+// holds each node's record of its completed revocations.
 //
 // The largest group comes first. That group's Nodes field is nil, which means all nodes that are in no
-// other group. The second result is true if any node's clearance differs from the one saved in the
+// other group. The second result is true if any node's completion record differs from the one saved in the
 // state.
 func (a *assessment) groupCompletions(all map[cluster.NodeID]state.CompletedRevocations) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
@@ -88,12 +88,12 @@ func (a *assessment) findStoredCompletion(id cluster.NodeID) state.CompletedRevo
 	return a.defaultCompletion
 }
 
-// computeCompletion returns the node's new clearance, the record of the revocations that are complete on
-// the node. It combines the saved clearance with the node's latest replies. Later masters will rely on
-// the result, so the clearance advances only if the node has saved its map to disk.
+// computeCompletion returns the node's new completion record: the revocations that are complete on
+// the node. It combines the saved completion record with the node's latest replies. Later masters will rely on
+// the result, so the completion record advances only if the node has saved its map to disk.
 //
 // Keys that may still work on the node go into the Except list. If that list would exceed
-// state.MaxExceptions, the result is the zero Clearance, which marks no revocation as complete.
+// state.MaxExceptions, the result is the zero CompletedRevocations, which marks no revocation as complete.
 func (m *member) computeCompletion() state.CompletedRevocations {
 	c := state.CompletedRevocations{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {

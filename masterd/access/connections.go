@@ -88,7 +88,7 @@ func (m *member) addUncertainConnection(keys []*state.RevokedKey, c rpc.SSHConne
 }
 
 // selectUncertainKeys handles an SSH connection or session whose key is unknown. Out of the given
-// revoked keys, it returns the people's keys that this login may have used. It increments m.doubts for
+// revoked keys, it returns the people's keys that this login may have used. It increments m.uncertainties for
 // each returned key.
 //
 // The argument "refused" covers the keys that sshd was already refusing when the login began. The

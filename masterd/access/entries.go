@@ -21,7 +21,7 @@ const (
 	maxNames   = 10
 )
 
-// entries collects exposures (ways in which a revoked credential may still work), grouped by the list
+// entries collects access paths (ways in which a revoked credential may still work), grouped by the list
 // entry into which they will be merged.
 type entries map[entryKey][]accessPath
 
@@ -39,7 +39,7 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 // identify computes the ID of an entry.
 //
 // A dismissed cause, such as a session, is left out of its entry. The dismissal of an entry counts only
-// if the entry's severity allows it. Waived access (see exposure.isWaived) is in neither list.
+// if the entry's severity allows it. Waived access (see accessPath.isWaived) is in neither list.
 func (e entries) split(dismissedIDs map[string]bool, identify func([]accessPath) string) (listed, dismissed remaining.List) {
 	listed = make(remaining.List, 0, len(e))
 	for _, all := range e {
@@ -71,10 +71,10 @@ func (e entries) split(dismissedIDs map[string]bool, identify func([]accessPath)
 	return listed, dismissed
 }
 
-// mergeAccessPaths builds one entry of the remaining-access list from exposures with the same entryKey.
-// Each exposure is one way in which a revoked credential may still work.
+// mergeAccessPaths builds one entry of the remaining-access list from access paths with the same entryKey.
+// Each access path is one way in which a revoked credential may still work.
 //
-// The exposures may concern a mix of expired keys and working keys. The entry then takes its text,
+// The access paths may concern a mix of expired keys and working keys. The entry then takes its text,
 // expiry and remedies only from the working keys.
 func mergeAccessPaths(id string, all []accessPath) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f accessPath) bool { return f.credential != f.class })
@@ -149,8 +149,8 @@ func selectIDsToDismiss(e remaining.Entry, all []accessPath, details []string) (
 	return ids
 }
 
-// mergeRemedies combines the remedies of several exposures (ways in which a revoked credential may
-// still work). It uses at most maxDetails exposures, not counting those that add nothing new. Of a
+// mergeRemedies combines the remedies of several access paths (ways in which a revoked credential may
+// still work). It uses at most maxDetails access paths, not counting those that add nothing new. Of a
 // repeated remedy, only the last occurrence is kept. If a suggested dismiss command has no ID yet, the
 // given IDs are inserted.
 func mergeRemedies(all []accessPath, ids []string) (merged []finding.Remedy) {
@@ -171,7 +171,7 @@ func mergeRemedies(all []accessPath, ids []string) (merged []finding.Remedy) {
 	return merged
 }
 
-// identifyEntry returns the ID of the entry into which the exposures in all are merged. For a person's
+// identifyEntry returns the ID of the entry into which the access paths in all are merged. For a person's
 // keys, the ID also depends on the access that the person still has; see chooseID.
 func (a *assessment) identifyEntry(all []accessPath) string {
 	f := findDecidingAccessPath(all)
@@ -181,11 +181,11 @@ func (a *assessment) identifyEntry(all []accessPath) string {
 	return a.chooseID(f.record, f.node, func(suffix string) string { return hashEntry(all, suffix) })
 }
 
-// computeID returns the ID of the entry into which the exposures in all are merged, unless they concern
+// computeID returns the ID of the entry into which the access paths in all are merged, unless they concern
 // a person's keys. For those, use assessment.identifyEntry.
 func computeID(all []accessPath) string { return hashEntry(all, "") }
 
-// findDecidingAccessPath returns the exposure whose revocation determines the ID of the merged entry.
+// findDecidingAccessPath returns the access path whose revocation determines the ID of the merged entry.
 func findDecidingAccessPath(all []accessPath) *accessPath {
 	deciding := &all[0]
 	for i := range all {
@@ -196,7 +196,7 @@ func findDecidingAccessPath(all []accessPath) *accessPath {
 	return deciding
 }
 
-// hashEntry returns the ID of the entry into which the exposures in all are merged. suffix comes from
+// hashEntry returns the ID of the entry into which the access paths in all are merged. suffix comes from
 // chooseID, or is empty. The format of the hashed text must never change. The state stores the IDs that
 // the administrator has dismissed, so a change would make dismissed entries reappear.
 func hashEntry(all []accessPath, suffix string) string {

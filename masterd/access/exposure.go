@@ -11,7 +11,7 @@ import (
 )
 
 // accessPath is one way in which one revoked credential may still work. The checks in this package
-// produce exposures, and mergeAccessPaths combines those with the same entryKey into one entry of the
+// produce access paths, and mergeAccessPaths combines those with the same entryKey into one entry of the
 // remaining-access list.
 type accessPath struct {
 	entryKey
@@ -51,7 +51,7 @@ type accessPath struct {
 	parts    []string
 }
 
-// entryKey identifies an entry of the remaining-access list; exposures with equal keys are merged. All
+// entryKey identifies an entry of the remaining-access list; access paths with equal keys are merged. All
 // its fields are hashed into the entry's ID.
 type entryKey struct {
 	holder remaining.Holder
@@ -59,7 +59,7 @@ type entryKey struct {
 	reason remaining.Reason
 
 	// class is the kind of credential, so that certificates, keys and connections get separate entries.
-	// Unlike exposure.credential, it does not change when a key expires and only its connections
+	// Unlike accessPath.credential, it does not change when a key expires and only its connections
 	// remain.
 	class remaining.Credential
 

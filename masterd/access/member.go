@@ -47,7 +47,7 @@ type member struct {
 }
 
 // examineNode finds the ways in which revoked keys may still work on node n. The order of the checks
-// matters: checkNarrowedKeys sets m.narrowed and checkConnections creates m.doubts for later checks,
+// matters: checkNarrowedKeys sets m.narrowed and checkConnections creates m.uncertainties for later checks,
 // and checkOffers skips the keys that an earlier check has already found.
 func (a *assessment) examineNode(n *state.Node) *member {
 	m := a.describeMember(n)

@@ -14,7 +14,7 @@ import (
 // it from more addresses, with laxer options, or for longer. The key is treated as revoked for the
 // logins that the restriction excludes.
 type narrowedKey struct {
-	key    *state.RevokedKey // the restriction as a revocation record, for use with Clearance.Covers
+	key    *state.RevokedKey // the restriction as a revocation record, for use with CompletedRevocations.Covers
 	record *state.NarrowedPerson
 	from   []netip.Prefix // the current --from; empty means anywhere
 	// losesAddresses is true if the allowed source addresses (--from) were narrowed. Only this kind of

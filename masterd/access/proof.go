@@ -200,7 +200,7 @@ func (p *prover) findCredentials() {
 }
 
 // findReport returns node m's access report, or nil if the report is missing or too old to serve as
-// evidence. The report must have been requested at or after the time p.Surveyed. By the time of the
+// evidence. The report must have been requested at or after the time p.Scanned. By the time of the
 // request, m must have enforced all revocations in p.revoked.
 func (p *prover) findReport(m *member) *Report {
 	r := m.heard.Report

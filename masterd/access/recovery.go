@@ -163,7 +163,7 @@ func (a *assessment) addUnheard(out entries) {
 // that the backup's map was the newest. Later revocations may have been undone, so the function adds an
 // entry that asks the administrator to review all access.
 //
-// The entry stays until the administrator dismisses it. Replies from the nodes cannot settle the
+// The entry stays until the administrator dismisses it. Replies from the nodes cannot decide the
 // question, because the nodes that saw later revocations may be missing from the restored state.
 func (a *assessment) addUnconfirmedRestore(out entries) {
 	r := a.State.Recovered

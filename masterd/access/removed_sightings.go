@@ -16,7 +16,7 @@ import (
 // report if this master has that report. Otherwise it uses the observations that are saved in the
 // replicated state.
 //
-// Callers must read the result only through its listReportedAccess method. The result's field exposures
+// Callers must read the result only through its listReportedAccess method. The result's field accessPaths
 // contains remedies that work only for a node that is still in the cluster.
 func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	r := a.Nodes[machine.Node].Report

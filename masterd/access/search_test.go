@@ -63,7 +63,7 @@ func TestG4Inventory(t *testing.T) {
 		"plain account":            {account(rpc.AccountKey{Key: bob, PID: 7}), "bob connection node4 other-account listed", ""},
 		"a colleague's account":    {account(rpc.AccountKey{Key: makeFingerprint("alice"), File: "/f", Privilege: "uid 0"}), "", ""},
 	} {
-		w := newWorld(t, state.LevelInventory) // the state stores no sightings, so a new master lacks them
+		w := newWorld(t, state.LevelInventory) // the state stores no records of reported access, so a new master lacks them
 		w.takeWith("bob", c.report)
 		w.wantList(t, name, c.want)
 		w.changeMaster()

@@ -107,7 +107,7 @@ func (a *assessment) listLostMachineKeys() []string {
 func (m *member) checkOmittedLines() {
 	r := m.heard.Report
 	if len(r.RootKeys.Problems) > 0 {
-		return // checkCompleteness doubts all keys
+		return // checkCompleteness treats all keys as unchecked
 	}
 
 	for _, k := range m.pending {

@@ -18,7 +18,7 @@ import (
 )
 
 // This file turns the uses of revoked keys into entries and gaps. Unlike other entries, these describe the
-// past, so no report ends them, and they play no part in a node's clearance.
+// past, so no report ends them, and they play no part in a node's completion record.
 
 // listNewUses returns the conclusions from the nodes' logins that the state does not have yet.
 func (in Input) listNewUses() (list []state.NewUses) {

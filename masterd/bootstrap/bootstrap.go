@@ -26,7 +26,7 @@ import (
 )
 
 // Run bootstraps the cluster that r describes. If an earlier call has already created that cluster,
-// Found returns the same reply again. While it runs, nothing else may use the vault v or masterd's
+// Run returns the same reply again. While it runs, nothing else may use the vault v or masterd's
 // candidate files.
 func Run(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
 	self := seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: 1}

@@ -89,7 +89,7 @@ func isRenewal(j *state.Job) bool {
 }
 
 // isReporting reports whether j has already committed the revocation of a person's access, and is only
-// waiting for nodes and hooks. The next revocation may overtake such a job, since that does not reorder
+// waiting for nodes and hooks. The next revocation may run ahead of such a job, since that does not reorder
 // the committed changes.
 func isReporting(j *state.Job) bool {
 	return len(j.Ops) == 1 && j.HasCommitted() && ops.HasTrait(j, ops.OnlyReportsAfterCommit) && j.IsRootRevocation()

@@ -9,7 +9,7 @@ import (
 )
 
 // Jobs run one at a time, but the master and the nodes commit other changes concurrently: changes of
-// the voters or the feature level, admissions of nodes, and removals of expired keys. If such a change
+// the voters or the feature level, joins of nodes, and removals of expired keys. If such a change
 // makes the state refuse an operation's command, the operation is planned again. Every plan is safe to
 // repeat until it has committed, because a new master would repeat it, too.
 

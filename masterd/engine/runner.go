@@ -149,7 +149,7 @@ func (r *Runner) finishJob(ctx, finishLock context.Context, run *Run, err error)
 		return context.Cause(ctx)
 	}
 	if err = errors.Join(err, scanErr); err == nil && !complete {
-		// The survey of remaining access was interrupted, so finish it in the background. A failed job
+		// The scan of remaining access was interrupted, so finish it in the background. A failed job
 		// ends right away instead, and reports what it has not checked.
 		return r.leaveQueue(ctx, run)
 	}

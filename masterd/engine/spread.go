@@ -141,7 +141,7 @@ func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent boo
 	return limitTexts(f)
 }
 
-// describeOffline returns the part of a progress line that lists the offline nodes, which a Spread does
+// describeOffline returns the part of a progress line that lists the offline nodes, which a Propagation does
 // not count. It returns "" if no node is offline.
 func describeOffline(s *state.State) string {
 	var names []string

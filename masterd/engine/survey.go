@@ -13,10 +13,10 @@ import (
 	"rolekey/rpc"
 )
 
-// A job that revokes a node's role ends with a survey: it asks the other nodes what is left of that
-// node's access. The survey changes nothing, so no revocation has to wait for it, regardless of who
+// A job that revokes a node's role ends with a scan: it asks the other nodes what is left of that
+// node's access. The scan changes nothing, so no revocation has to wait for it, regardless of who
 // submitted the revocation. If a revocation is waiting, the job stores its results, leaves the queue,
-// and completes the survey in the background. The state records that the job has left the queue, so a
+// and completes the scan in the background. The state records that the job has left the queue, so a
 // new master does not repeat the job's steps after later jobs have run.
 
 // stepScan is the value of Job.Step for a job that has left the queue to finish in the background.
@@ -24,7 +24,7 @@ import (
 // which revoked access still works.
 const stepScan = "survey"
 
-// errRevocationWaits is the cause with which a job's survey of the nodes is canceled when it holds up a
+// errRevocationWaits is the cause with which a job's scan of the nodes is canceled when it holds up a
 // queued revocation.
 var errRevocationWaits = errors.New("a revocation waits")
 
@@ -92,7 +92,7 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 }
 
 // finishScans completes the jobs that have left the queue, until ctx is done. The jobs wait for slow
-// nodes concurrently, but only one at a time surveys the nodes for remaining access.
+// nodes concurrently, but only one at a time scans the nodes for remaining access.
 func (r *Runner) finishScans(ctx context.Context) error {
 	var all task.Fanout
 	defer all.Wait()

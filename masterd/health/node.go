@@ -77,7 +77,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	case c.Failed && c.Code == cluster.CodeMapFork:
 		list = symptoms{{Fork, "it refuses the master's maps"}}
 	case c.Failed && c.Code == cluster.CodeMapOlder && f.recentMaps.areAllAfter(c.Version):
-		// Right after a change, this refusal only means that the new map has overtaken a beacon.
+		// Right after a change, this refusal only means that the new map has arrived before an older beacon.
 		list = append(f.examineAnswer(n, c), symptom{Condition: Updating})
 	case c.Failed && c.Code == cluster.CodeMapOlder:
 		list = symptoms{{Fork, "it claims to have a newer map than the master"}}

@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// summarizeFindings returns the level and the headline of a cluster with the findings in list. doubts
-// and reminders are clauses for the headline, and raise no warning. The doubts appear only in place of
+// summarizeFindings returns the level and the headline of a cluster with the findings in list. caveats
+// and reminders are clauses for the headline, and raise no warning. The caveats appear only in place of
 // "All is well". The reminders also follow a headline about other problems.
 func summarizeFindings(h *Assessment, list finding.List, caveats, reminders []string) (level finding.Severity, headline string) {
 	level = PickWorse(h.Level, list.FindWorst())

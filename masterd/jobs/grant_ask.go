@@ -52,7 +52,7 @@ func newServicesWait(r *engine.Run, full bool, limit time.Duration) *servicesWai
 }
 
 // hasConfirmed reports whether an earlier job has proved that n's services are up to date, and nothing
-// has cast doubt on that since.
+// has contradicted that since.
 func (g *servicesWait) hasConfirmed(n *state.Node) bool {
 	s := g.State()
 	n = s.Node(n.UUID)

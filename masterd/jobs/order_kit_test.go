@@ -33,7 +33,7 @@ type queueWorld struct {
 	hangs        func(hooks.Call) bool // set before the master starts
 	beforeChange func(context.Context) // likewise; not before the end of a job
 	afterChange  func(context.Context) // likewise
-	slowNode     cluster.NodeID        // likewise; the survey after its loss of role takes long
+	slowNode     cluster.NodeID        // likewise; the scan after its loss of role takes long
 	stop         func()
 
 	hookMu sync.Mutex

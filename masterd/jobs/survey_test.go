@@ -19,7 +19,7 @@ import (
 
 const slowScan = 5 * time.Second
 
-// scanNodes takes long for a survey that leaves out slowNode.
+// scanNodes takes long for a scan that leaves out slowNode.
 func (w *queueWorld) ScanNodes(ctx context.Context, except []cluster.NodeID) {
 	if slices.Contains(except, w.slowNode) {
 		_ = engine.AwaitChannel(ctx, time.After(slowScan))

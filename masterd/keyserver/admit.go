@@ -65,7 +65,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	return s.welcome(body, req.Pin)
 }
 
-// errInterrupted is returned if committing or publishing an admission fails with an unknown outcome,
+// errInterrupted is returned if committing or publishing a join fails with an unknown outcome,
 // for example because this master loses its leadership. The node may or may not have been admitted, and
 // repeats its request. The cause is not revealed to the node.
 var errInterrupted = cluster.Errorf(cluster.CodeUnavailable, "the admission was interrupted on this master, whose log has the cause")
@@ -109,7 +109,7 @@ func decodeBody(raw json.RawMessage) (rpc.AdmitBody, error) {
 }
 
 // checkProof verifies that the caller holds the join token. It must run before any reply that describes
-// the token's admission record, so that other callers learn nothing about that record.
+// the token's record, so that other callers learn nothing about that record.
 func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest) error {
 	st := s.master.State()
 	rec, err := st.JoinTokens.Lookup(body.Record)
@@ -243,7 +243,7 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 	return reply, nil
 }
 
-// findReplacedMachine returns the previous machine of node n, if n was re-added and its last admission
+// findReplacedMachine returns the previous machine of node n, if n was re-added and its last join
 // replaced a machine. Otherwise it returns nil.
 func findReplacedMachine(st *state.State, n *state.Node) *remaining.ReplacedMachine {
 	id, isReplaced := state.Installation{Node: n.UUID, Incarnation: n.Incarnation - 1}.Locate(st)

@@ -57,8 +57,8 @@ func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 	return nil
 }
 
-// firstContact completes a new node's admission when the node first calls as a member. It marks the
-// admission record as used, which invalidates the join token.
+// firstContact completes a new node's join when the node first calls as a member. It marks the
+// join token record as used, which invalidates the join token.
 func (s *Server) firstContact(ctx context.Context, call Call) error {
 	st := s.master.State()
 	n := st.Node(call.Node)
@@ -95,7 +95,7 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 
 // firstKey returns the hash of the identity key with which node n was admitted. The result normally
 // equals the argument pin, the hash of the key that n is calling with. The hashes differ if the key was
-// renewed before n first called as a member. The renewed key is then in the roster, but in no admission
+// renewed before n first called as a member. The renewed key is then in the roster, but in no join token
 // record.
 func firstKey(st *state.State, n *state.Node, pin cluster.Digest) cluster.Digest {
 	if _, ok := st.JoinTokens.Binding(n.UUID, pin); ok || !slices.Contains(n.Identity, pin) {

@@ -2,7 +2,7 @@
 // replicated state alone, and commits every decision as one command, so that a new master can continue.
 //
 // It gives these guarantees:
-//   - Only the holder of a join token can request an admission, and only over the connection on
+//   - Only the holder of a join token can request to join, and only over the connection on
 //     which it proved that it holds the token.
 //   - A join token can be used for one key only. It is bound to that key by compare-and-set after
 //     all other checks. If a reply is lost, the node can repeat the request with the same key.
@@ -45,7 +45,7 @@ type Master interface {
 	IsClockAgreed() bool
 }
 
-// Server handles the nodes' requests for admission, certificates, grants and host key changes.
+// Server handles the nodes' requests for joining, certificates, grants and host key changes.
 type Server struct {
 	master  Master
 	now     func() time.Time

@@ -119,7 +119,7 @@ func pinOf(t *testing.T, k crypto.Signer) cluster.Digest {
 	return p
 }
 
-// newcomerOf creates an admission record for node i and prepares its request.
+// newcomerOf creates a join token record for node i and prepares its request.
 func newcomerOf(t *testing.T, o *office, i int, spec pki.RecordSpec) *newcomer {
 	t.Helper()
 	spec.Name = statetest.Name(i)

@@ -111,7 +111,7 @@ func (c Contact) enforcesKeys(at cluster.Version) bool {
 
 // isFaultless reports whether nothing suggests that the node will fail to enforce the newest map; see
 // access.Node.IsFaultless. A refusal with CodeMapOlder is not counted, because it also occurs when a new
-// map overtakes a beacon. Package health reports that refusal if it has another cause.
+// map arrives before an older beacon. Package health reports that refusal if it has another cause.
 func (c Contact) isFaultless() bool {
 	if c.Failures > 0 && c.code != cluster.CodeMapOlder {
 		return false

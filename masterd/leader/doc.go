@@ -47,6 +47,6 @@
 //   - The signing authority of a map consists of the voters' signing keys and the recovery key.
 //   - An overruled map is a map that a recovery of the cluster did not know about, and replaced.
 //   - A proof is the check with which a job verifies that its revocation has left no access.
-//   - A sighting is remaining access that a node has reported.
-//   - A restart turn is the master's permission for one node to restart a service.
+//   - Reported access is remaining access that a node has found and reported.
+//   - A restart permit is the master's permission for one node to restart a service.
 package leader

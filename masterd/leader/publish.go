@@ -78,7 +78,7 @@ func (l *Leader) checkClock(ctx context.Context) error {
 // wait for nodes that keep failing or answering slowly. If ctx is done earlier, it returns and the
 // publication continues in the background.
 //
-// The argument request is the request ID to send with the map. The flag admission is true if the map
+// The argument request is the request ID to send with the map. The flag isJoin is true if the map
 // only adds a new node. The argument before is the roster as it was prior to that change.
 func (l *Leader) publishMap(
 	ctx context.Context, v cluster.Version, request string, isJoin bool, before *candmap.Roster,

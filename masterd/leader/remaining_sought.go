@@ -100,7 +100,7 @@ func (l *Leader) FetchRootKeys(ctx context.Context, node cluster.NodeID) (rpc.Ro
 }
 
 // seekMachineKeys repeats the given questions to the nodes whose truncated reports may omit an own key of
-// one of the given machines. A survey learns of such keys only while the nodes are already reporting.
+// one of the given machines. A scan learns of such keys only while the nodes are already reporting.
 func (l *Leader) seekMachineKeys(ctx context.Context, machines []cluster.NodeID, asked map[cluster.NodeID]access.Questions) {
 	in := l.observeAccess()
 	again := map[cluster.NodeID]access.Questions{}

@@ -52,8 +52,8 @@ func (r *restartQueues) findQueue(st *state.State, unit string) *restartQueue {
 	return r.units[unit]
 }
 
-// GiveRestartPermit decides whether node gets a turn, the permission to restart a systemd unit now. A
-// granted turn is committed before the reply is sent, so it survives a change of master.
+// GiveRestartPermit decides whether node may restart a systemd unit now. A
+// granted permit is committed before the reply is sent, so it survives a change of master.
 func (l *Leader) GiveRestartPermit(ctx context.Context, node cluster.NodeID, req rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 	req.Unit = restarts.QualifyUnit(req.Unit)
 	st := l.cfg.Raft.State()

@@ -7,7 +7,7 @@ import (
 )
 
 // Request holds the fields of an operation's body that determine its position in the job queue, where
-// revocations can overtake other jobs.
+// revocations can run ahead of other jobs.
 type Request struct {
 	ID           string `json:"OP_ID"`
 	AfterRemoval bool   `json:"after_removal"` // the operation replaces keys known to a former node or candidate

@@ -89,7 +89,7 @@ func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 }
 
 // Finish completes a recovery once noded has the recovered map or a newer one. The parameter held
-// is noded's current map. Settle then drops the recovered map from memory and removes the recovery
+// is noded's current map. Finish then drops the recovered map from memory and removes the recovery
 // directory.
 func (r *Recovery) Finish(held *candmap.Verified) {
 	p := r.pending.Load()

@@ -31,9 +31,9 @@
 // A record shows that a credential must be refused, not that the nodes do refuse it. A [CompletedRevocations]
 // supplies that evidence. It records that a node refuses all keys that were revoked up to some map, and
 // has reported no other authorized_keys line, connection or process of these keys. The master commits
-// clearances, so that its successor can treat old revocations as complete even on a node that is down.
-// It also commits sightings, which are reports of remaining access from the nodes. Package
-// masterd/access computes the list of remaining access from the records, the clearances and
+// completion records, so that its successor can treat old revocations as complete even on a node that is down.
+// It also commits the remaining access that nodes have reported. Package
+// masterd/access computes the list of remaining access from the records, the completion records and
 // the nodes' reports.
 //
 // A revocation never fails for lack of room for its record. A full list drops its oldest record. If
@@ -79,7 +79,7 @@
 // Before a node can be in a scope, it must complete its [Isolation]: the administrator sets
 // master_capable=no, and the node reports that it has none of a candidate's keys and data.
 //
-// # Holds and turns
+// # Holds and restart permits
 //
 // A node can be held in two ways. After a recovery, its grants can be on hold (Node.HeldGrants): the
 // node keeps the files that it has until the administrator confirms its grants. If the roles come from
@@ -90,7 +90,7 @@
 // # An example
 //
 // The administrator makes a backup at map 1.10, and removes bob in map 1.11. The state records bob's
-// key with version 1.11. node2 enforces the map and gets a clearance. node3 is down and gets none, so
+// key with version 1.11. node2 enforces the map and gets a completion record. node3 is down and gets none, so
 // the key is remaining access there.
 //
 // Then all candidates are lost while node2 is cut off, and the administrator restores the backup. That

@@ -30,7 +30,7 @@ type Recovered struct {
 	// revoked.
 	//
 	// To find out, the master asks each node for its last map from before the recovery. If such a map
-	// shows a revocation, the entry moves to the field Returned. Carried is emptied when no node is
+	// shows a revocation, the entry moves to the field Returned. Restored is emptied when no node is
 	// left to ask.
 	Restored []Returned `json:"carried,omitempty"`
 
@@ -51,7 +51,7 @@ type Recovered struct {
 	// out.
 	Issuers map[string]cluster.Digest `json:"issuers,omitempty"`
 
-	// Nodes lists the nodes at the time of the recovery. The node bitmaps in Carried and Returned refer
+	// Nodes lists the nodes at the time of the recovery. The node bitmaps in Restored and Returned refer
 	// to this table.
 	Nodes NodeTable `json:"nodes,omitempty"`
 

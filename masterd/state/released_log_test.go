@@ -36,7 +36,7 @@ func TestLevel10Vector(t *testing.T) {
 
 // TestLevel11Vector is the same for release 0.7.0.
 //
-// The log stores the sightings of three machines, removes one of them, and adds another again at a new
+// The log stores the records of reported access of three machines, removes one of them, and adds another again at a new
 // address. It also holds a node for a maintenance in Ganeti.
 func TestLevel11Vector(t *testing.T) {
 	checkReleasedLog(t, "0.7.0", `"sightings":{`, `"account":"deploy"`, `"maintenance":true`, `"incarnation":2`)

@@ -11,12 +11,12 @@ import (
 )
 
 // UnitRestarts makes the nodes restart a systemd unit one at a time. The permission to restart is
-// called a turn. No command ends a turn. Instead, when another node requests a turn, the master checks
-// the report of the node that got the previous turn, and decides whether that restart is over. An
+// called a permit. No command ends a permit. Instead, when another node requests a permit, the master checks
+// the report of the node that got the previous permit, and decides whether that restart is over. An
 // outdated record therefore does no harm, even if it comes from a backup or refers to a removed node.
 type UnitRestarts struct {
 	Unit     string          `json:"unit"`
-	Permit   RestartPermit   `json:"turn,omitzero"` // the most recently granted turn
+	Permit   RestartPermit   `json:"turn,omitzero"` // the most recently granted permit
 	Override RestartOverride `json:"override,omitzero"`
 }
 
@@ -96,12 +96,12 @@ func (d *draft) followOverrides() {
 	}
 }
 
-// RestartPermitChange gives a node the turn to restart a unit.
+// RestartPermitChange gives a node the permit to restart a unit.
 type RestartPermitChange struct {
 	Unit  string         `json:"unit"`
 	Node  cluster.NodeID `json:"node"`
 	Due   int64          `json:"due"`
-	After uint64         `json:"after"` // number of the previous turn, which the master has found to be over
+	After uint64         `json:"after"` // number of the previous permit, which the master has found to be over
 }
 
 func (c *RestartPermitChange) level() int { return LevelServices }

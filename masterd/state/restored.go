@@ -57,7 +57,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 // map lists the node as a candidate, or if a hash in Returned.AccessHashes shows that the node was waiting to
 // get that role back.
 //
-// requireListing clears Marks for the nodes that were candidates until this recovery. If a map from
+// requireListing clears AccessHashes for the nodes that were candidates until this recovery. If a map from
 // before the recovery shows such a node as due for promotion, that map had taken the node's role away.
 func (d *draft) requireListing(restored []Returned, newest *candmap.Map) {
 	for i, c := range restored {

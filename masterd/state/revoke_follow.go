@@ -89,7 +89,7 @@ func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachi
 	return &r.Machines[last]
 }
 
-// recordKeyExpiries fills in m.Ends for a newly removed machine, using the keys' expiry dates from the
+// recordKeyExpiries fills in m.Expires for a newly removed machine, using the keys' expiry dates from the
 // machine's last map. It removes an expired key from m.Keys if the machine has confirmed that the key
 // gives no access any more.
 func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {

@@ -9,7 +9,7 @@ import (
 	"rolekey/internal/report/remaining"
 )
 
-// listedKey is a credential that a map lists as valid. Its field Ends holds the expiry of the person's
+// listedKey is a credential that a map lists as valid. Its field ScheduledExpiry holds the expiry of the person's
 // access.
 type listedKey = RevokedKey
 

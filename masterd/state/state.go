@@ -52,7 +52,7 @@ type State struct {
 	// empty below feature level LevelVerbatim.
 	Revocations Revocations `json:"revocations,omitzero"`
 
-	// Restarts records whose turn it is to restart each systemd unit. It is sorted by unit, and empty
+	// Restarts records which node may restart each systemd unit. It is sorted by unit, and empty
 	// below feature level LevelServices.
 	Restarts []UnitRestarts `json:"restarts,omitempty"`
 

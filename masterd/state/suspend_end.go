@@ -89,8 +89,8 @@ func (s *State) needsNoDecision(r *Returned) bool {
 		return s.isScopeRepeated(r)
 	case r.Kind == ReturnedMark:
 		// The recovery had lost the node's WasScoped flag. A suspended entry means that the flag was
-		// restored; the entry is settled once the administrator clears the flag by making the node
-		// master capable. For any other entry the flag was not restored; the entry is settled once
+		// restored; the entry needs no decision once the administrator clears the flag by making the node
+		// master capable. For any other entry the flag was not restored; the entry needs no decision once
 		// something else sets the flag.
 		return r.IsSuspended() != s.Nodes[r.Node].WasScoped
 	case r.Kind == ReturnedSetting:

@@ -52,7 +52,7 @@ func (e *Enrollment) Run(ctx context.Context) error {
 }
 
 // awaitChange blocks until the credential should be checked again: a check was requested, the file's
-// metadata differs from stamp, or pause has elapsed. If the keyring has no lock key, it waits only for
+// metadata differs from fingerprint, or pause has elapsed. If the keyring has no lock key, it waits only for
 // a request.
 func (e *Enrollment) awaitChange(ctx context.Context, fingerprint string, pause time.Duration) error {
 	var tick <-chan time.Time

@@ -39,8 +39,8 @@ type Enrollment struct {
 	mu        sync.Mutex
 	goal      goal
 	last      credentialState
-	interrupt context.CancelCauseFunc // cancels the TPM call of the goroutine that holds e.turn
-	urgent    bool                    // true while a change of the lock key waits for or holds e.turn
+	interrupt context.CancelCauseFunc // cancels the TPM call of the goroutine that holds e.tpmLock
+	urgent    bool                    // true while a change of the lock key waits for or holds e.tpmLock
 	begun     uint64                  // number of credential checks started so far
 	ended     uint64                  // sequence number of the last check that ran to completion
 }
@@ -186,8 +186,8 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 	return nil
 }
 
-// seizeTPM sets e.goal to g, cancels any TPM call in progress, and acquires e.turn. The returned
-// function releases e.turn and requests a check of the credential.
+// seizeTPM sets e.goal to g, cancels any TPM call in progress, and acquires e.tpmLock. The returned
+// function releases e.tpmLock and requests a check of the credential.
 func (e *Enrollment) seizeTPM(g goal) (release func()) {
 	e.mu.Lock()
 	e.goal = g
@@ -207,7 +207,7 @@ func (e *Enrollment) seizeTPM(g goal) (release func()) {
 	}
 }
 
-// useTPM calls f while holding e.turn, the mutex that serializes TPM calls. f gets the desired and the
+// useTPM calls f while holding e.tpmLock, the mutex that serializes TPM calls. f gets the desired and the
 // last known state of the TPM credential, and useTPM stores the state that f returns. If a change of
 // the lock key interrupts f, useTPM stores nothing and returns errInterrupted.
 func (e *Enrollment) useTPM(ctx context.Context, f func(context.Context, goal, credentialState) credentialState) error {

@@ -35,7 +35,7 @@ func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, e
 }
 
 // SelectSigningKey tells the vault which signing key the map lists for this node. During a renewal the vault has
-// two signing keys, and Settle makes the listed key the current one.
+// two signing keys, and SelectSigningKey makes the listed key the current one.
 func (v *Vault) SelectSigningKey(listed candmap.SigningKey) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -49,25 +49,25 @@ func (c *check) startAttempts(ctx context.Context) *attempts {
 	return a
 }
 
-// planSSH plans the test connections to sshd, and adds them to the given attempts. The argument turn
+// planSSH plans the test connections to sshd, and adds them to the given attempts. The argument runCount
 // counts the runs of verify, and varies the choice of nodes.
 //
 // By default, nodes try a login over the network only if it is expected to succeed, and test
 // unauthorized keys over loopback. The FailingLogins option adds network logins that are expected to
 // fail.
-func (c *check) planSSH(a *attempts, turn int) {
-	a.offers = c.planOwnOffers(turn)
+func (c *check) planSSH(a *attempts, runCount int) {
+	a.offers = c.planOwnOffers(runCount)
 	switch {
 	case !c.forbidsReach():
-		a.logins = c.planLogins(turn)
+		a.logins = c.planLogins(runCount)
 		if c.opts.FailingLogins {
-			c.chooseLoginProbes(a, turn)
+			c.chooseLoginProbes(a, runCount)
 		}
 	case c.opts.FailingLogins:
 		// SSH between nodes is forbidden, so these logins must fail. sshd counts each failure against
 		// the source address, so try only the first address of each target, and skip targets whose sshd
 		// would block the source.
-		a.logins = slices.DeleteFunc(c.planLogins(turn), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
+		a.logins = slices.DeleteFunc(c.planLogins(runCount), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
 	}
 }
 
@@ -81,7 +81,7 @@ func (c *check) planSSH(a *attempts, turn int) {
 //
 // A sample is enough, because each candidate already offers an unknown key before logging in. The extra
 // logins matter only if an sshd treats other clients differently, or if no candidate tests that sshd.
-func (c *check) chooseLoginProbes(a *attempts, turn int) {
+func (c *check) chooseLoginProbes(a *attempts, runCount int) {
 	tried := map[*state.Node]bool{}
 	for _, l := range a.logins {
 		tried[l.to] = true
@@ -89,7 +89,7 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	n := (len(c.answers) + nodesPerLogin - 1) / nodesPerLogin
 	admitted := c.listOpenLinks(state.CheckUnknownKey)
 	for i, p := range a.probes {
-		p.login = c.opts.AllPairs || !tried[p.to] || (i-turn*n%len(a.probes)+len(a.probes))%len(a.probes) < n
+		p.login = c.opts.AllPairs || !tried[p.to] || (i-runCount*n%len(a.probes)+len(a.probes))%len(a.probes) < n
 		p.login = p.login || slices.Contains(admitted, link{p.from.UUID, p.to.UUID})
 		p.login = p.login && !c.hasStrictPenalties(p.to)
 		tried[p.to] = true

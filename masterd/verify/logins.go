@@ -44,9 +44,9 @@ func init() { runCount.Store(rand.Uint32() >> 1) }
 // planLogins plans one test login to each address of each node. With the AllPairs option, it plans one
 // such login from every candidate. It adds the permitted logins that failed in earlier runs.
 //
-// turn counts the runs of verify, and rotates the choice of the source candidate. With N
+// runCount counts the runs of verify, and rotates the choice of the source candidate. With N
 // candidates, every candidate has thus tried every node after N runs.
-func (c *check) planLogins(turn int) (all []*login) {
+func (c *check) planLogins(runCount int) (all []*login) {
 	sources, nodes := c.listSources(), c.listAnswering()
 	rounds := min(1, len(sources))
 	if c.opts.AllPairs {
@@ -58,7 +58,7 @@ func (c *check) planLogins(turn int) (all []*login) {
 			for at := range to.Addresses {
 				able := slices.DeleteFunc(slices.Clone(sources), func(n *state.Node) bool { return !canTryAddress(n, to, at) })
 				if k < len(able) {
-					all = append(all, &login{from: able[(turn+i+k)%len(able)], to: to, address: at})
+					all = append(all, &login{from: able[(runCount+i+k)%len(able)], to: to, address: at})
 				}
 			}
 		}

@@ -28,17 +28,17 @@ func TestEveryPairHasItsTurn(t *testing.T) {
 	}
 	seen := map[[2]*state.Node]bool{}
 	last := map[*state.Node]*state.Node{}
-	for turn := range 6 { // a multiple of 2 and of 3
+	for runCount := range 6 { // a multiple of 2 and of 3
 		to := map[*state.Node]int{}
-		for _, l := range c.planLogins(turn) {
+		for _, l := range c.planLogins(runCount) {
 			if to[l.to]++; l.from == l.to || last[l.to] == l.from {
-				t.Errorf("turn %d: %s logs in to %s", turn, l.from.Name, l.to.Name)
+				t.Errorf("turn %d: %s logs in to %s", runCount, l.from.Name, l.to.Name)
 			}
 			seen[[2]*state.Node{l.from, l.to}], last[l.to] = true, l.from
 		}
 		for _, n := range c.listAnswering() {
 			if to[n] != 1 {
-				t.Errorf("turn %d: %d logins to %s", turn, to[n], n.Name)
+				t.Errorf("turn %d: %d logins to %s", runCount, to[n], n.Name)
 			}
 		}
 	}

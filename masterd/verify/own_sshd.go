@@ -23,10 +23,10 @@ type ownOffer struct {
 // planOwnOffers plans the test in which each node offers unauthorized keys to its own sshd.
 //
 // The map may deny SSH access to some candidates. Each node tests just one of those candidates, so that
-// one connection is enough. The parameter turn counts the runs of verify, and rotates the choice.
+// one connection is enough. The parameter runCount counts the runs of verify, and rotates the choice.
 // With the AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets. A key that
 // the node accepted in an earlier run is always tested.
-func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
+func (c *check) planOwnOffers(runCount int) (all []*ownOffer) {
 	barred := c.listBarred()
 	accepted := c.listOpenLinks(state.CheckOwnSSHD)
 	each := min(len(barred), 1)
@@ -42,7 +42,7 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 			}
 		}
 		for k := range each {
-			o.keysOf = lists.AppendNew(o.keysOf, barred[(turn+i+k)%len(barred)])
+			o.keysOf = lists.AppendNew(o.keysOf, barred[(runCount+i+k)%len(barred)])
 		}
 		o.keysOf = o.keysOf[:min(len(o.keysOf), rpc.MaxProbeTargets)]
 		all = append(all, o)

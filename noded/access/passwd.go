@@ -77,7 +77,7 @@ func (p *privileges) mayExist(path string) bool {
 }
 
 // readFile returns the content of a system file, or "" if it is missing. Any other error is also
-// recorded in p.doubt, because the unread file might grant privileges.
+// recorded in p.uncertainty, because the unread file might grant privileges.
 func (p *privileges) readFile(path string) (string, error) {
 	f, err := openRegular(p.at.In(path))
 	var text []byte

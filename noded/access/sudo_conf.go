@@ -49,7 +49,7 @@ func (p *privileges) findFirst(paths ...string) string {
 }
 
 // readSudoConf returns the list of files in each argument sudoers_file of the sudo.conf at path. If a
-// plugin may replace sudoers, it records that in p.doubt.
+// plugin may replace sudoers, it records that in p.uncertainty.
 func (p *privileges) readSudoConf(path string) (policies [][]string) {
 	text, _ := p.readFile(path)
 	text = sudoConfContinuation().ReplaceAllString(sudoConfComment().ReplaceAllString(text, ""), "")

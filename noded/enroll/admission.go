@@ -81,7 +81,7 @@ func (i *Installer) newJoinExchange(ctx context.Context, t pki.TokenFields, addr
 // errNotYet marks a temporary failure of a join, which is worth retrying soon.
 var errNotYet = errors.New("the cluster has no master at present")
 
-// run finds the master and requests admission, retrying temporary failures for up to joinExchangeTimeout.
+// run finds the master and requests to join, retrying temporary failures for up to joinExchangeTimeout.
 //
 // The join token contains the hash of a map. A server gets the request only after proving that it is a
 // candidate in that map, or in a verified successor of that map.
@@ -153,7 +153,7 @@ func isTransient(err error) bool {
 // help.
 var errNoSSH = errors.New("check sshd")
 
-// ask contacts the candidate at the given address, and requests admission if that candidate is the
+// ask contacts the candidate at the given address, and requests to join if that candidate is the
 // master. Otherwise isMaster is false, and w contains only the candidate's verified maps.
 func (a *joinExchange) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
 	conn, err := a.client.DialAdmission(ctx, to, nil)
@@ -270,7 +270,7 @@ func (w *welcome) candidate(cs tls.ConnectionState) (cluster.NodeID, error) {
 	return c.UUID, nil
 }
 
-// apply makes the second call of a join, which sends the admission request. The request includes a
+// apply makes the second call of a join, which sends the join request. The request includes a
 // proof that this machine has the join token. The proof is valid only on this TLS connection. The reply
 // is stored in w and verified.
 func (a *joinExchange) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welcome) error {
@@ -306,7 +306,7 @@ func (a *joinExchange) apply(ctx context.Context, conn *rpc.AdmissionConn, w *we
 	return nil
 }
 
-// check verifies the master's admission reply in w. The roster of the verified map must list this node
+// check verifies the master's join reply in w. The roster of the verified map must list this node
 // with the keys that the node sent. The argument server is the master's certificate chain, and must be
 // issued by a trusted CA.
 //

@@ -16,23 +16,23 @@
 //     credential that sshd still accepts.
 //
 // Other logins stay open. Report lists them, and shows which are unidentified. For each unidentified
-// login, record.go stores the keys that were revoked while the login was open (its "doubts"). The login
+// login, record.go stores the keys that were revoked while the login was open (its possible keys). The login
 // is ended if it later turns out to have used one of these keys.
 //
-// # Sweeps
+// # Cleanup passes
 //
-// A sweep takes a snapshot of the logins (a survey) and ends the revoked ones. A login may pass sshd's
-// key check just before authorized_keys is replaced, and become a session only after a sweep. So sweeps
-// repeat until sshd refuses the revoked keys and two consecutive sweeps, some time apart, find nothing.
+// A cleanup pass takes a snapshot of the logins and ends the revoked ones. A login may pass sshd's
+// key check just before authorized_keys is replaced, and become a session only after a cleanup pass. So the passes
+// repeat until sshd refuses the revoked keys and two consecutive passes, some time apart, find nothing.
 // Logins that begin after sshd refuses the keys must have used another credential, and stay open.
 //
-// Sweeps do not wait for authorized_keys to be written. If the file cannot be replaced at once, they
-// start anyway, and end each new login with a revoked key. Only sweeps that begin after the replacement
+// Cleanup passes do not wait for authorized_keys to be written. If the file cannot be replaced at once, they
+// start anyway, and end each new login with a revoked key. Only passes that begin after the replacement
 // count toward the two that must find nothing.
 //
 // # Crashes
 //
-// A node sweeps before it acknowledges a new map. If those sweeps fail, the node saves the pending
+// A node cleans up before it acknowledges a new map. If those cleanup passes fail, the node saves the pending
 // revocation to a file before storing the map. After a crash, the node starts with the new map, and
 // that map alone does not show who has lost access.
 package logins

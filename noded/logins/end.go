@@ -95,7 +95,7 @@ func (s *Sessions) suspendLogins(v snapshot, ending map[*login]verdict) []system
 
 	list, err := s.listProcesses(system.ForCleanup)
 	if err != nil {
-		return v.list // use the old list; the next sweep reports the error
+		return v.list // use the old list; the next cleanup pass reports the error
 	}
 	return list
 }

@@ -51,7 +51,7 @@ func (o *office) people(names ...string) (list []sshkeys.Person) {
 	return list
 }
 
-// removeAlice returns when the sweeps are over.
+// removeAlice returns when the cleanup passes are over.
 func (o *office) removeAlice() {
 	o.t.Helper()
 	next := o.people("bob", "carol")
@@ -304,7 +304,7 @@ func TestReportWithoutKeys(t *testing.T) {
 	}
 }
 
-// TestKilledLoginIsEndedOnce: on a busy machine, a sweep can find the second process without the first.
+// TestKilledLoginIsEndedOnce: on a busy machine, a cleanup pass can find the second process without the first.
 func TestKilledLoginIsEndedOnce(t *testing.T) {
 	const noPID = 1 << 30
 	s := newOffice(t, "").s

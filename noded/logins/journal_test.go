@@ -96,7 +96,7 @@ func TestG4JournalDecides(t *testing.T) {
 	expectOpen(t, carol)
 }
 
-// TestG4LateEntry: an entry that arrives after the sweeps and a restart ends the connection,
+// TestG4LateEntry: an entry that arrives after the cleanup passes and a restart ends the connection,
 // without anybody asking.
 func TestG4LateEntry(t *testing.T) {
 	o := newOffice(t, "ExposeAuthInfo no")

@@ -42,7 +42,7 @@ func (s *Sessions) openKeyLogins() {
 	}, s.findAuditStart())
 }
 
-// NoteEnforced records that authorized_keys follows the map with the given version, and that Settle has
+// NoteEnforced records that authorized_keys follows the map with the given version, and that EndAllRevoked has
 // succeeded since.
 func (s *Sessions) NoteEnforced(version cluster.Version) {
 	if s.keyLogins != nil {

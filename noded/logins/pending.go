@@ -12,7 +12,7 @@ import (
 	"rolekey/noded/system"
 )
 
-// add merges r into the pending revocation, so that the next sweeps also end the logins that r revokes.
+// add merges r into the pending revocation, so that the next cleanup passes also end the logins that r revokes.
 // It reports whether r added a key or address that was not pending yet.
 func (s *Sessions) add(r revocation) bool {
 	if r.isEmpty() {
@@ -75,8 +75,8 @@ func (s *Sessions) ListPending() []pending.Work {
 	return pending.ReportIf(!s.isDone(), pending.Sessions)
 }
 
-// computeNextPause returns how long to wait before the next sweep for revoked logins. A delay is needed
-// only after a sweep that found nothing, because a second such sweep is meaningful only if some time
+// computeNextPause returns how long to wait before the next cleanup pass for revoked logins. A delay is needed
+// only after a cleanup pass that found nothing, because a second such pass is meaningful only if some time
 // has passed.
 func (s *Sessions) computeNextPause() time.Duration {
 	s.mu.Lock()
@@ -87,7 +87,7 @@ func (s *Sessions) computeNextPause() time.Duration {
 	return s.choosePause() - time.Since(s.last)
 }
 
-// choosePause returns the interval between sweeps that find no revoked login. A connection may have
+// choosePause returns the interval between cleanup passes that find no revoked login. A connection may have
 // authenticated with a person's revoked key, and not have become a session yet. The interval is shorter
 // as long as such a connection may exist. The caller must hold s.mu.
 func (s *Sessions) choosePause() time.Duration {
@@ -105,8 +105,8 @@ func (s *Sessions) noteOldest(began time.Duration) {
 	s.oldest = began
 }
 
-// recordCleanup records that a sweep has found the given number of revoked logins. It clears the pending
-// revocation once sshd refuses the revoked keys and two consecutive sweeps, at least cleanupPause apart,
+// recordCleanup records that a cleanup pass has found the given number of revoked logins. It clears the pending
+// revocation once sshd refuses the revoked keys and two consecutive passes, at least cleanupPause apart,
 // have found none.
 func (s *Sessions) recordCleanup(found int) {
 	s.mu.Lock()

@@ -152,7 +152,7 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 			held := heldSigner{d.Keys[c.key], make(chan struct{}), make(chan struct{})}
 			sign := sync.OnceFunc(func() { close(held.signs) })
 			defer sign()
-			if !c.idle { // on a slow machine the login would be too old for the sweeps to wait
+			if !c.idle { // on a slow machine the login would be too old for the cleanup passes to wait
 				defer func(usual grace) { nodeGrace = usual }(nodeGrace)
 				nodeGrace.age = time.Hour
 			}

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	cleanupPause    = time.Second            // interval between sweeps that find no revoked login
+	cleanupPause    = time.Second            // interval between cleanup passes that find no revoked login
 	personPause     = 100 * time.Millisecond // replaces cleanupPause while a revoked person may be logging in
-	cleanupRetry    = 10 * time.Millisecond  // delay after a sweep that found revoked logins
-	endRevokedLimit = 2 * time.Second        // timeout for Settle, which delays a new map's acknowledgement
+	cleanupRetry    = 10 * time.Millisecond  // delay after a cleanup pass that found revoked logins
+	endRevokedLimit = 2 * time.Second        // timeout for EndAllRevoked, which delays a new map's acknowledgement
 	fileRetry       = 25 * time.Second       // delay before retrying a failed update of Config.File
 )
 
@@ -47,7 +47,7 @@ type Config struct {
 	Admits func(ctx context.Context) Access
 	Local  []netip.Addr            // this node's addresses if other nodes share the machine, else empty
 	File   string                  // path of the file that stores an unfinished revocation
-	Step   func(name string) error // called before each sweep; tests return an error to simulate a crash
+	Step   func(name string) error // called before each cleanup pass; tests return an error to simulate a crash
 	Log    *zap.Logger
 	Audit  *audit.Log
 
@@ -74,18 +74,18 @@ type Config struct {
 }
 
 // Sessions tracks the SSH logins to one account, and ends the revoked ones in repeated passes, called
-// sweeps. All methods may be called concurrently.
+// cleanup passes. All methods may be called concurrently.
 //
 // A revocation passes through three stages:
 //
 //  1. Revoke, RevokePeople or Expire adds keys and addresses to s.pending. That resets s.clean and
-//     s.pending.refused, because earlier sweeps prove nothing about the additions.
+//     s.pending.refused, because earlier cleanup passes prove nothing about the additions.
 //  2. RefusedFor sets s.pending.refused, once sshd accepts none of the revoked keys.
-//  3. s.pending is cleared once s.pending.refused is set and two consecutive sweeps have found
+//  3. s.pending is cleared once s.pending.refused is set and two consecutive passes have found
 //     nothing.
 //
-// Sweeps run from the first stage on, serialized by s.sweeping. They work on a copy of s.pending, so a
-// new revocation does not wait for a sweep. s.mu may be locked while s.sweeping or s.saveMu is held,
+// Cleanup passes run from the first stage on, serialized by s.cleanupLock. They work on a copy of s.pending, so a
+// new revocation does not wait for a cleanup pass. s.mu may be locked while s.cleanupLock or s.saveMu is held,
 // but not the other way round.
 type Sessions struct {
 	cfg       Config
@@ -95,17 +95,17 @@ type Sessions struct {
 	wake      chan struct{} // wakes Run
 
 	loggedIn   chan struct{} // wakes recordLogins
-	watchUntil atomic.Int64  // time since boot until which sweeps keep polling; see watchUnfinished
+	watchUntil atomic.Int64  // time since boot until which cleanup passes keep polling; see watchUnfinished
 
 	// oneMethodUntil is the latest time, since boot, at which sshd was seen to require only one
 	// authentication method. Logins that began earlier are assumed to have used only one.
 	oneMethodUntil atomic.Int64
 
 	cleanupLock sync.Mutex
-	others      map[system.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
-	scanned     []*login                  // logins found by the latest takeSnapshot; guarded by sweeping
-	ended       map[string]bool           // names of the sshd processes that were killed; guarded by sweeping
-	hangups     hangups                   // recently ended logins; guarded by sweeping
+	others      map[system.ProcessID]bool // sshd processes of other nodes or containers; guarded by cleanupLock
+	scanned     []*login                  // logins found by the latest takeSnapshot; guarded by cleanupLock
+	ended       map[string]bool           // names of the sshd processes that were killed; guarded by cleanupLock
+	hangups     hangups                   // recently ended logins; guarded by cleanupLock
 
 	record      record
 	keyLogins   *keylogins.Queue // nil if there is no journal
@@ -126,8 +126,8 @@ type Sessions struct {
 
 	mu      sync.Mutex
 	pending revocation    // keys and addresses whose logins must be ended
-	clean   int           // number of consecutive sweeps that found no revoked login
-	last    time.Time     // time of the latest sweep counted in clean
+	clean   int           // number of consecutive cleanup passes that found no revoked login
+	last    time.Time     // time of the latest cleanup pass counted in clean
 	oldest  time.Duration // earliest start (since boot) of a connection that may use a revoked key
 
 	// formerNodes holds the nodes that have lost their SSH authorization since noded started, keyed by
@@ -178,7 +178,7 @@ func newSessions(cfg Config) *Sessions {
 func (s *Sessions) Wake() { task.Poke(s.wake) }
 
 // EndAllRevoked repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
-// Settle before acknowledging a new map. Settle saves the pending revocation to disk only on failure.
+// EndAllRevoked before acknowledging a new map. EndAllRevoked saves the pending revocation to disk only on failure.
 // Run makes the remaining passes, in this process or after a restart.
 func (s *Sessions) EndAllRevoked(ctx context.Context) error {
 	if s.isDone() {
@@ -222,7 +222,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 }
 
 func (s *Sessions) repeatCleanups(ctx context.Context) error {
-	_, _ = s.listProcesses(system.ForCleanup) // warm the process cache, so that the first sweep is fast
+	_, _ = s.listProcesses(system.ForCleanup) // warm the process cache, so that the first cleanup pass is fast
 	for {
 		if err := task.Pause(ctx, s.cleanUpIfDue(ctx), s.wake); err != nil {
 			return err
@@ -284,8 +284,8 @@ func (s *Sessions) cleanUp(ctx context.Context) (found int, err error) {
 	}
 
 	found = s.endRevoked(ctx, revoked, v)
-	// Count this sweep toward completing the revocation only if sshd already refused all revoked keys
-	// when the sweep began. Otherwise somebody may have logged in with such a key after the sweep
+	// Count this pass toward completing the revocation only if sshd already refused all revoked keys
+	// when the pass began. Otherwise somebody may have logged in with such a key after the pass
 	// listed the logins.
 	if revoked.refused != 0 && revoked.refused == s.copyPending().refused {
 		s.recordCleanup(found)

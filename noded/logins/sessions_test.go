@@ -168,7 +168,7 @@ func TestSessionsOfOtherAddress(t *testing.T) {
 	}
 }
 
-// TestSweepsEnd: the search ends after two sweeps in a row, some time apart, that
+// TestSweepsEnd: the search ends after two cleanup passes in a row, some time apart, that
 // find nothing, but not while authorized_keys still accepts a revoked key.
 func TestSweepsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestSweepsEnd(t *testing.T) {
 	})
 }
 
-// TestSweepFile: the file stays until two sweeps in a row have found nothing.
+// TestSweepFile: the file stays until two cleanup passes in a row have found nothing.
 func TestSweepFile(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -269,7 +269,7 @@ func cleanerOf(t *testing.T, d *sshdtest.Server) *Sessions {
 	return s
 }
 
-// TestSweepsFollowEarlierConnections: after a person's removal, sweeps are frequent only while sshd has a
+// TestSweepsFollowEarlierConnections: after a person's removal, cleanup passes are frequent only while sshd has a
 // connection that began when it accepted the key, whatever the title says.
 func TestSweepsFollowEarlierConnections(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -29,7 +29,7 @@ type snapshot struct {
 
 // takeSnapshot lists the current logins and determines how each authenticated. Unless the argument look
 // requests a full scan of the processes, takeSnapshot reuses the previous results for logins that are
-// already identified and unchanged. The caller must hold s.sweeping.
+// already identified and unchanged. The caller must hold s.cleanupLock.
 func (s *Sessions) takeSnapshot(ctx context.Context, look system.Look) (v snapshot, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err

@@ -12,7 +12,7 @@ import (
 )
 
 // TestReportWaitsForNewLogins: where sshd demands several methods, a login is under way when alice is
-// removed. No sweep has seen it, as if the client had named the account late. The report lists it only
+// removed. No cleanup pass has seen it, as if the client had named the account late. The report lists it only
 // if it stays undecided.
 func TestReportWaitsForNewLogins(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -81,7 +81,7 @@ func TestTrustEndsWithTheDelivery(t *testing.T) {
 	}
 }
 
-// A survey ends with the newest map of all nodes that answer, and reports the answers.
+// A scan ends with the newest map of all nodes that answer, and reports the answers.
 func TestSurvey(t *testing.T) {
 	f := newFleet(t)
 	n, second := f.add(1), f.add(2)

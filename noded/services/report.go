@@ -12,7 +12,7 @@ import (
 	"rolekey/rpc"
 )
 
-// reloadTime is how long Settle waits for unit reloads after a revocation. Without this wait, the
+// reloadTime is how long AwaitFiles waits for unit reloads after a revocation. Without this wait, the
 // master would have to ask again, and each report runs systemctl.
 const reloadTime = 200 * time.Millisecond
 

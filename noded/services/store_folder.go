@@ -236,7 +236,7 @@ func reserved(name string) bool { return name == current || slices.Contains(gene
 func hidden(name string) bool { return strings.HasPrefix(name, ".") }
 
 // finishUpdate cleans up the grant's directory after an update or a crash. The inactive subdirectory (.a or
-// .b) may still hold old keys, so its files are replaced with hard links to the active files. settle
+// .b) may still hold old keys, so its files are replaced with hard links to the active files. finishUpdate
 // also restores the symlinks for services, and removes all other entries.
 func (f folder) finishUpdate() error {
 	live := f.live()

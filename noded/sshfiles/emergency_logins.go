@@ -32,7 +32,7 @@ type LoginKind struct {
 	isUnsampled bool
 }
 
-// AssumeAdmitted returns l without the doubts and refusals that apply to all keys alike.
+// AssumeAdmitted returns l without the uncertainties and refusals that apply to all keys alike.
 func (l LoginKind) AssumeAdmitted() LoginKind {
 	l.account = passed
 	return l

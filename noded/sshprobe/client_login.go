@@ -16,15 +16,15 @@ var testLoginOptions = []string{
 	"-oPreferredAuthentications=publickey", "-oLogLevel=INFO",
 }
 
-// loginTests judges doubtful options of root's ssh by logging in with them. At most one of its logins
+// loginTests judges uncertain options of root's ssh by logging in with them. At most one of its logins
 // fails, because sshguard and fail2ban count failures against this node.
 type loginTests struct {
 	done      map[string]bool // the combinations of options and values that were tested
 	hasFailed bool
 }
 
-// test logs in with root's configuration, unless doubts is empty or the same values were tested before.
-// If the login fails, it returns a reason that names the options in doubts. It returns an error only if
+// test logs in with root's configuration, unless uncertainties is empty or the same values were tested before.
+// If the login fails, it returns a reason that names the options in uncertainties. It returns an error only if
 // ctx ends.
 func (l *loginTests) test(ctx context.Context, s comparison, uncertainties []string) (reason string, err error) {
 	var names, values []string

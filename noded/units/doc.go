@@ -13,8 +13,8 @@
 // merely reports whether the new files were opened.
 //
 // The Reloader runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command,
-// so it never starts or stops a unit. A restart needs a turn, the master's permission for one node to
-// restart a service. A unit is restarted without a turn only if no master answers and the certificate
+// so it never starts or stops a unit. A restart needs a permit, the master's permission for one node to
+// restart a service. A unit is restarted without a permit only if no master answers and the certificate
 // that the unit has loaded is about to expire.
 //
 // Announce a change before making it, so that even a crash cannot lose the reload:

@@ -26,7 +26,7 @@ var (
 	noMaster = answer{err: cluster.Errorf(cluster.CodeNotMaster, "no master")}
 )
 
-// answer is what the master says to a request for a turn.
+// answer is what the master says to a request for a permit.
 type answer struct {
 	reply rpc.RestartTurnReply
 	err   error
@@ -106,7 +106,7 @@ func (n *node) setAnswer(a answer) {
 	n.answer = a
 }
 
-// takeRequests returns the requests for a turn since its last call.
+// takeRequests returns the requests for a permit since its last call.
 func (n *node) takeRequests() (list []rpc.RestartTurnRequest) {
 	n.asking.Lock()
 	defer n.asking.Unlock()

@@ -17,7 +17,7 @@ func (r *Reloader) mayRestart(u *unit) bool {
 	return u.Backlog.hasKind(kindRestart) && !r.isRestarting(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
 }
 
-// attemptRestart asks the master for a turn, the permission to restart u, and restarts the unit if it
+// attemptRestart asks the master for a permit, the permission to restart u, and restarts the unit if it
 // is granted.
 func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	var loads int

@@ -51,7 +51,7 @@ func TestG10StoppedUnitStaysStopped(t *testing.T) {
 	})
 }
 
-// TestLateTurn: the master passes the turn on as soon as a report does not list the unit.
+// TestLateTurn: the master passes the permit on as soon as a report does not list the unit.
 func TestLateTurn(t *testing.T) {
 	runNode(t, systemtest.Unit{}, []Grant{restarting}, func(n *node) {
 		n.setAnswer(answer{reply: granted.reply, delay: 3 * time.Second})

@@ -35,7 +35,7 @@ type starts struct {
 // seen to run steadily and answer on its ports. Nodes take turns to restart a service, and this node's
 // turn lasts until then.
 type openRestart struct {
-	Began time.Duration `json:"began"` // monotonic time at which the turn began
+	Began time.Duration `json:"began"` // monotonic time at which the permit began
 	// Down is true if the unit has failed to start. The restart then stops counting as in progress.
 	// Restarts on other nodes stay blocked, because the unit is reported as failed.
 	Down bool `json:"down,omitempty"`
@@ -52,7 +52,7 @@ func (u *unit) measureUptime() time.Duration {
 }
 
 // noteStarts works out from u's latest status whether the unit's starts keep failing, and updates
-// u.Failing and u.Turn accordingly.
+// u.Failing and u.OpenRestart accordingly.
 func (r *Reloader) noteStarts(u *unit) {
 	s := u.status
 	now := r.readClock()

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	askLimit       = 10 * time.Second       // timeout for asking the master for a restart turn
+	askLimit       = 10 * time.Second       // timeout for asking the master for a restart permit
 	permitLifetime = 10 * time.Second       // how long the master's permission for a restart stays usable
-	askPause       = 500 * time.Millisecond // initial interval between requests for a restart turn
+	askPause       = 500 * time.Millisecond // initial interval between requests for a restart permit
 	maxAskPause    = 5 * time.Second
 
-	// silenceTime is how long requests for a restart turn must go unanswered before the node assumes
+	// silenceTime is how long requests for a restart permit must go unanswered before the node assumes
 	// that there is no master. It grows with Config.Place, up to twice this value.
 	silenceTime = 30 * time.Second
 )
@@ -43,7 +43,7 @@ func (u *unit) awaitPermit(reason string, blocked bool) {
 	u.restart.next = time.Now().Add(min(max(time.Since(u.permitWait.since)/30, askPause), maxAskPause))
 }
 
-// obtainPermit asks the master once for a turn to restart u, and reports whether the restart may go
+// obtainPermit asks the master once for a permit to restart u, and reports whether the restart may go
 // ahead.
 func (r *Reloader) obtainPermit(ctx context.Context, u *unit) (ok bool) {
 	request := rpc.RestartTurnRequest{Unit: u.name}
@@ -80,7 +80,7 @@ func (u *unit) acceptAnswer(reply rpc.RestartTurnReply, refusal error) (granted 
 	return refusal == nil && reply.Granted
 }
 
-// handleNoMaster handles a request for a restart turn that no master answered. It returns true if u must
+// handleNoMaster handles a request for a restart permit that no master answered. It returns true if u must
 // be restarted anyway, because the master has been unresponsive for long enough and the unit's
 // certificate is about to expire.
 func (r *Reloader) handleNoMaster(u *unit, place float64, err error) (restart bool) {

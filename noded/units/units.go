@@ -31,7 +31,7 @@ type Config struct {
 	// is set: the Reloader then works without systemd.
 	Manager system.UnitManager
 
-	// AskPermit asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
+	// AskPermit asks the master for a permit, the permission to restart a unit. If it is nil, the Reloader
 	// acts as if there were no master.
 	AskPermit func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
 

@@ -200,7 +200,7 @@ func (f *file) number() int64 {
 // compareNames sorts numbered files first, then files with a date, then the current file. In each group the
 // oldest file is first, and a plain file precedes its compressed copy.
 func compareNames(a, b *file) int {
-	const current = "~" // sorts after every stamp
+	const current = "~" // sorts after every rotation suffix
 	return cmp.Or(
 		cmp.Compare(b.number(), a.number()),
 		cmp.Compare(cmp.Or(a.rotationSuffix, current), cmp.Or(b.rotationSuffix, current)),

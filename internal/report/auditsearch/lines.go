@@ -177,7 +177,7 @@ func (r *reader) readEvents(ctx context.Context, files []*file, i int, v visitor
 	if damaged > 0 {
 		v.addGap(LinesDamaged, damaged, damagedAfter, end)
 	}
-	if err != nil || f.hasShrunk() { // gzip finds damage only at the end, so all of the file is in doubt
+	if err != nil || f.hasShrunk() { // gzip finds damage only at the end, so all of the file is unreliable
 		v.addGap(Unreadable, 1, cmp.Or(f.first, f.span.since).Add(-maxDelay), end)
 	}
 	if f.missingAfter > 0 {

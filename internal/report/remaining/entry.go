@@ -3,7 +3,7 @@
 // only display it, and make no assessment of their own.
 //
 // The holder of an entry is the person, node or other party whose credential was revoked. To dismiss an
-// entry is to take it off the list without ending the access. A sighting is remaining access that a
+// entry is to take it off the list without ending the access. Reported access is remaining access that a
 // node has reported to the master.
 package remaining
 

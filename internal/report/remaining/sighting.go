@@ -9,7 +9,7 @@ const MaxReportedAccess = 64
 
 // ReportedAccess records a node's report that a revoked credential may still work. It covers only access that
 // a new candidate map cannot end, such as an authorized_keys line that Rolekey did not write. The
-// master keeps a sighting until the same check runs again on that node and finds nothing.
+// master keeps its record until the same check runs again on that node and finds nothing.
 type ReportedAccess struct {
 	// Key is the fingerprint of the SSH key concerned. It is empty if Reason is OtherSource or Unknown.
 	// Here, Unknown means that an account other than root has a connection, and the key of that

@@ -191,7 +191,7 @@ func ReplaceLineText(line, text string) string {
 	return prefix + text
 }
 
-// TrimNotePrefix removes the "warning: " prefix from a note in a jobs.Spread, the result of propagating
+// TrimNotePrefix removes the "warning: " prefix from a note in an engine.Propagation, the result of propagating
 // a map.
 func TrimNotePrefix(note string) string { return strings.TrimPrefix(note, "warning: ") }
 

@@ -102,7 +102,7 @@ func (b *Backend) Promote(i int) {
 	b.lab.Promote(i)
 }
 
-// Record returns the admission record of an unused join token for node number i, with the given node
+// Record returns the join token record of an unused join token for node number i, with the given node
 // name.
 func (b *Backend) Record(i int, name cluster.Name) pki.Record {
 	b.mu.Lock()

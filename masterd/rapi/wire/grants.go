@@ -180,7 +180,7 @@ type GrantState struct {
 
 	// Evidence reports whether the systemd unit uses the grant's files: "confirmed", "unconfirmed",
 	// "stopped" or "failed". Status can be "ok" with any of the first three values. For a grant without
-	// a unit, Evidence is empty unless there is a problem or a doubt, such as a failed or inconclusive
+	// a unit, Evidence is empty unless there is a problem or an uncertainty, such as a failed or inconclusive
 	// test of the grant's "check" address.
 	Evidence grants.Evidence `json:"evidence,omitempty"`
 }

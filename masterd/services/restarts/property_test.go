@@ -48,7 +48,7 @@ func (s *simulation) publish() {
 	}
 }
 
-// request has a node ask, and checks a turn against the real state of the others.
+// request has a node ask, and checks a permit against the real state of the others.
 func (s *simulation) request(i int, urgent, lost bool) {
 	u := &s.units[i]
 	if u.due == 0 || !u.began.IsZero() || u.stopped || u.silent {

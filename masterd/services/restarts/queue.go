@@ -8,8 +8,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Permissions to restart a unit (turns) are rate-limited, because each one costs a raft commit. A node
-// may get a burst of sparePermits turns for a unit, and then one per permitInterval.
+// Restart permits are rate-limited, because each one costs a raft commit. A node
+// may get a burst of sparePermits permits for a unit, and then one per permitInterval.
 const (
 	sparePermits   = 20
 	permitInterval = 30 * time.Second
@@ -25,7 +25,7 @@ type Queue struct {
 	// unit, the node's entry moves forward by permitInterval.
 	paidUntil map[cluster.NodeID]time.Time
 
-	holder cluster.NodeID // the node whose restart turn the urgent requests are waiting for
+	holder cluster.NodeID // the node whose restart permit the urgent requests are waiting for
 	first  time.Time      // when the first of the waiting urgent requests arrived
 	last   time.Time
 }
@@ -37,7 +37,7 @@ func (q *Queue) IsExhausted(node cluster.NodeID, now time.Time) bool {
 	return ahead > (sparePermits-1)*permitInterval && ahead <= sparePermits*permitInterval
 }
 
-// NotePermit counts a granted restart turn against node's rate limit.
+// NotePermit counts a granted restart permit against node's rate limit.
 func (q *Queue) NotePermit(node cluster.NodeID, now time.Time) {
 	maps.DeleteFunc(q.paidUntil, func(_ cluster.NodeID, t time.Time) bool {
 		return !t.After(now) || t.Sub(now) > sparePermits*permitInterval
@@ -53,7 +53,7 @@ func (q *Queue) NotePermit(node cluster.NodeID, now time.Time) {
 }
 
 // NoteRequest records that node has asked for permission to restart the unit, and returns the Request
-// to pass to Situation.Decide. turn is the unit's current restart turn.
+// to pass to Situation.Decide. permit is the unit's current restart permit.
 func (q *Queue) NoteRequest(permit state.RestartPermit, node cluster.NodeID, urgent bool, now time.Time) Request {
 	if q.holder != permit.Node || now.Sub(q.last).Abs() > urgentRequestTTL {
 		q.holder = permit.Node

@@ -2,7 +2,7 @@
 // several nodes is down on only one of them at a time. It also interprets what nodes report about their
 // units. The package reads no clock and does no I/O.
 //
-// A restart turn is the master's permission for one node, the holder, to restart a unit. A part of a
+// A restart permit is the master's permission for one node, the holder, to restart a unit. A part of a
 // grant is a piece of its content that a service loads: the root certificates, the certificate, the
 // revocation list, or the value of a secret or file.
 package restarts
@@ -32,7 +32,7 @@ type Situation struct {
 	Now   time.Time
 }
 
-// Request is a node's request for the restart turn, the permission to restart a unit.
+// Request is a node's request for the restart permit, the permission to restart a unit.
 type Request struct {
 	Node cluster.NodeID
 	// Urgent lets the node restart the unit even if the unit is down on other nodes. It is set if the
@@ -56,7 +56,7 @@ func (s Situation) isMember(id cluster.NodeID) bool {
 
 func (s Situation) isOffline(id cluster.NodeID) bool { return s.State.IsOfflineMember(id, s.Unit) }
 
-// ListHolder returns the node that holds the unit's restart turn, or nil if there is no unexpired turn.
+// ListHolder returns the node that holds the unit's restart permit, or nil if there is no unexpired permit.
 // CheckPermit needs this node's report.
 func (s Situation) ListHolder() []cluster.NodeID {
 	if t := s.findPermit(); s.State.Node(t.Node) != nil && s.Now.Sub(t.Since).Abs() < PermitLimit {
@@ -90,7 +90,7 @@ func (s Situation) CheckPermit(r Request) (refusal rpc.RestartTurnReply, refused
 	status := s.Seen[holder[0]]
 	switch {
 	case status.isUnknown():
-		// Wait for the node that holds the restart turn only if it still has a grant for the unit. A
+		// Wait for the node that holds the restart permit only if it still has a grant for the unit. A
 		// node that has lost the grant or is offline may never answer.
 		return s.refuseFor(holder), s.isMember(holder[0])
 	case status.isUsing(s.findPermit()):
@@ -100,7 +100,7 @@ func (s Situation) CheckPermit(r Request) (refusal rpc.RestartTurnReply, refused
 }
 
 // Decide grants or refuses a request to restart the unit. If the request is granted, the caller must
-// commit the restart turn (see PlanPermit) before it replies to the node.
+// commit the restart permit (see PlanPermit) before it replies to the node.
 func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	if refusal, refused := s.CheckPermit(r); refused {
 		return refusal
@@ -137,7 +137,7 @@ func (s Situation) IsBlocked(node cluster.NodeID) bool {
 	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
 }
 
-// PlanPermit returns the raft command that gives node the turn to restart the unit.
+// PlanPermit returns the raft command that gives node the permit to restart the unit.
 func (s Situation) PlanPermit(node cluster.NodeID) state.RestartPermitChange {
 	return state.RestartPermitChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findPermit().Number}
 }

@@ -11,7 +11,7 @@ import (
 // A CA rotation waits only a limited time for the services on a demoted node. However, the master
 // itself may be blocking the restart of such a service, because the service is down on other nodes. In
 // that case, the rotation does not give up when the time runs out. The node is instead allowed one
-// restart in each phase (its "last turn"), and gets a fixed time to complete that restart.
+// restart in each phase (its "last permit"), and gets a fixed time to complete that restart.
 
 // PermitPatience is the extra time that a CA rotation gives a demoted node, in each phase, to complete a
 // restart that the master had blocked.

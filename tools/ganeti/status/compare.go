@@ -43,7 +43,7 @@ type Snapshot struct {
 	AwaitsSync bool
 }
 
-// comparison accumulates the findings while Compare examines a Survey.
+// comparison accumulates the findings while Compare examines a Snapshot.
 type comparison struct {
 	Snapshot
 	findings finding.List
