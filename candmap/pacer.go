@@ -1,12 +1,12 @@
-// Package burst rate-limits the background work that follows each new map. The node acknowledges a map
-// without waiting for this work. When maps arrive in a burst, for example while many nodes join, the
-// work runs for only a few of the maps.
-
 package candmap
 
 import (
 	"time"
 )
+
+// This file rate-limits the background work that follows each new map. The node acknowledges a map
+// without waiting for this work. When maps arrive in a burst, for example while many nodes join, the
+// work runs for only a few of the maps.
 
 // The work after a new map grows with the number of nodes, so the minimum interval between two runs
 // grows too.

@@ -1,5 +1,3 @@
-// Package noderef resolves a node name, address or UUID given by a user to a node of the roster.
-
 package candmap
 
 import (
@@ -9,6 +7,8 @@ import (
 
 	"rolekey/cluster"
 )
+
+// This file resolves a node name, address or UUID given by a user to a node of the roster.
 
 // ResolveNode finds a node by its name, the first label of its name, an address, or its UUID.
 func ResolveNode(r *Roster, ref string) (*RosterNode, error) {

@@ -1,12 +1,12 @@
-// Package newer provides the errors for data that was written by a newer release of Rolekey. Such data
-// is not corrupt: it must be left unchanged, and the only remedy is an upgrade.
-
 package cluster
 
 import (
 	"encoding/json"
 	"fmt"
 )
+
+// This file provides the errors for data that was written by a newer release of Rolekey. Such data is
+// not corrupt: it must be left unchanged, and the only remedy is an upgrade.
 
 // NewerDataAdvice is appended to every error message about data from a newer release. It is part of the message,
 // and not just of the error's hint, because logs and other nodes do not show hints.

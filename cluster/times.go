@@ -1,10 +1,10 @@
-// Package times chooses the earlier or the later of two times. Its functions differ in whether the zero
-// time means the distant past or "never expires". Using the wrong function would turn access that never
-// expires into access that has already expired.
-
 package cluster
 
 import "time"
+
+// This file chooses the earlier or the later of two times. Its functions differ in whether the zero
+// time means the distant past or "never expires". Using the wrong function would turn access that never
+// expires into access that has already expired.
 
 // PickEarlier returns the earlier of two times. The zero time is earlier than any other time.
 func PickEarlier(a, b time.Time) time.Time {

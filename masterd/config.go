@@ -63,7 +63,7 @@ type Config struct {
 	InMemory    func(dir string) bool // reports whether dir is lost at reboot; if nil, the kernel is asked
 }
 
-// lock returns the configuration for package lock, which implements autolock for the keyring.
+// lock returns the configuration for vault.Lock, which implements autolock for the keyring.
 func (c *Config) lock() vault.LockConfig {
 	l := vault.LockConfig{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
 	if c.Credentials != "" {

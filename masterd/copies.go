@@ -16,7 +16,7 @@ import (
 	"rolekey/rpc"
 )
 
-// This file collects facts about each candidate's copy of the state. Package statecopy uses them to
+// This file collects facts about each candidate's copy of the state. rpc.StateCopyReport uses them to
 // decide on which candidate a recovery should run.
 
 // logEndCache caches the last result of serveLogEnd, so that a caller cannot make this node replay the

@@ -1,11 +1,3 @@
-// Package standing tracks this node's cluster membership, as the local noded reports it to masterd.
-// Such a report is called a view. A view identifies the node's cluster, and contains the map that noded
-// has verified. It also contains the local administrator's settings: the evicted candidates and
-// additional node addresses.
-//
-// Noded sends a view after every change, and a complete view when either daemon has started. Masterd
-// cannot request a view, because only root may use noded's socket.
-
 package masterd
 
 import (
@@ -21,6 +13,14 @@ import (
 	"rolekey/cluster"
 	"rolekey/rpc"
 )
+
+// The code in membership*.go tracks this node's cluster membership, as the local noded reports it to
+// masterd. Such a report is called a view. A view identifies the node's cluster, and contains the map
+// that noded has verified. It also contains the local administrator's settings: the evicted candidates
+// and additional node addresses.
+//
+// Noded sends a view after every change, and a complete view when either daemon has started. Masterd
+// cannot request a view, because only root may use noded's socket.
 
 // membershipObserver receives notifications of changes from a Follower. Its methods are not called concurrently.
 type membershipObserver interface {

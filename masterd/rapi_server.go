@@ -1,6 +1,3 @@
-// Package rapiserver serves the remote API over HTTPS while this node is a master candidate. It listens
-// on masterd's own addresses and, while this node is the master, also on the cluster address.
-
 package masterd
 
 import (
@@ -18,6 +15,10 @@ import (
 	"rolekey/internal/webserver"
 	"rolekey/masterd/state"
 )
+
+// The code in rapi_server*.go serves the remote API over HTTPS while this node is a master candidate.
+// It listens on masterd's own addresses and, while this node is the master, also on the cluster
+// address.
 
 // listenRetry is how long the server waits before it tries again to listen.
 const listenRetry = 5 * time.Second

@@ -74,7 +74,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 
 // reportAccess collects the evidence of who can still act as root on this node: root's key files, the
 // open sessions, the people blocked by "noded deny", and a search for revoked keys in other places. The
-// query q specifies which cached search results to refresh; see package keysearch. If there are more keys
+// query q specifies which cached search results to refresh; see package access. If there are more keys
 // than the report can list, the sought keys come first. sought may be nil.
 //
 // The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A

@@ -100,7 +100,7 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 
 	wg.Wait()
 	m.overruled.SaveProof()
-	// If the update of ssh's client files can be postponed, leave it to package upkeep.
+	// If the update of ssh's client files can be postponed, leave it to the sshfiles.Reconciler.
 	if m.ssh.FindClientDelay(next) == 0 {
 		m.deriveClientFiles(ctx, next)
 	}

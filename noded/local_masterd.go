@@ -1,8 +1,3 @@
-// Package localmasterd is noded's client for the masterd on the same machine. It sends masterd each
-// view (the map and roster that noded has verified), and requests such as creating or destroying
-// candidate keys. If the keys must be destroyed while masterd is not running, the package deletes their
-// files itself.
-
 package noded
 
 import (
@@ -21,6 +16,11 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
+
+// The code in local_masterd*.go is noded's client for the masterd on the same machine. It sends masterd
+// each view (the map and roster that noded has verified), and requests such as creating or destroying
+// candidate keys. If the keys must be destroyed while masterd is not running, this code deletes their
+// files itself.
 
 const (
 	// sendViewTimeout is the timeout for sending a map to masterd. It bounds how long masterd can delay this

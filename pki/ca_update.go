@@ -1,12 +1,3 @@
-// Package caupdate builds the shell commands that install the cluster's current CA certificate on a
-// workstation. The job that renews the CA, the restore command and the error message on a workstation
-// all print these same commands.
-//
-// The commands replace the previous certificate. A CA is renewed because its key may have leaked, so
-// the old CA must not be trusted to sign the new one, or stay in the file beside it. The commands
-// therefore take only the first certificate from a node's CA file, which also contains the previous CAs
-// that absent nodes still need.
-
 package pki
 
 import (
@@ -16,6 +7,15 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 )
+
+// This file builds the shell commands that install the cluster's current CA certificate on a
+// workstation. The job that renews the CA, the restore command and the error message on a workstation
+// all print these same commands.
+//
+// The commands replace the previous certificate. A CA is renewed because its key may have leaked, so
+// the old CA must not be trusted to sign the new one, or stay in the file beside it. The commands
+// therefore take only the first certificate from a node's CA file, which also contains the previous CAs
+// that absent nodes still need.
 
 // FindCASource returns the path at which every node stores the CA certificate.
 func FindCASource() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }

@@ -1,8 +1,8 @@
-// Package accessquery defines the parameters with which the master asks a node for its access report.
-
 package rpc
 
 import "net/url"
+
+// This file defines the parameters with which the master asks a node for its access report.
 
 // MaxAccessQueryKeys is the maximum number of keys in a query. Testing them takes one connection to sshd for every
 // five keys.

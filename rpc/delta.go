@@ -1,9 +1,3 @@
-// Package delta encodes a JSON text as its difference from another text, called the base.
-//
-// A delta is a sequence of instructions, each of which begins with an unsigned varint n. If n is even,
-// it is followed by n/2 literal bytes to append to the result. If n is odd, it is followed by a second
-// varint, the offset in the base from which to copy n/2 bytes to the result.
-
 package rpc
 
 import (
@@ -12,6 +6,12 @@ import (
 	"errors"
 	"iter"
 )
+
+// This file encodes a JSON text as its difference from another text, called the base.
+//
+// A delta is a sequence of instructions, each of which begins with an unsigned varint n. If n is even,
+// it is followed by n/2 literal bytes to append to the result. If n is odd, it is followed by a second
+// varint, the offset in the base from which to copy n/2 bytes to the result.
 
 // minCopy is the minimum length in bytes of a piece of text that gets its own copy instruction. Shorter
 // pieces are written literally, because the instruction would not save space.

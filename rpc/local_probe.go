@@ -1,7 +1,3 @@
-// Package probe defines the messages of "noded probe", which tests whether a node accepts a call that
-// only master candidates may make. The local daemon that holds the client certificate's private key
-// makes the call, and returns only its outcome.
-
 package rpc
 
 import (
@@ -11,6 +7,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 )
+
+// This file defines the messages of "noded probe", which tests whether a node accepts a call that only
+// master candidates may make. The local daemon that holds the client certificate's private key makes
+// the call, and returns only its outcome.
 
 // ProbePath is the URL path of the probe endpoint on the Unix sockets of both daemons. POST a Request to
 // noded, or a Target to masterd, to get a Result.

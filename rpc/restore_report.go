@@ -1,6 +1,3 @@
-// Package restoreplan defines the report of a restore from a backup: whether nodes confirmed that the
-// restore starts from the newest candidate map, and who has access in the restored cluster.
-
 package rpc
 
 import (
@@ -8,6 +5,9 @@ import (
 
 	"rolekey/cluster"
 )
+
+// This file defines the report of a restore from a backup: whether nodes confirmed that the restore
+// starts from the newest candidate map, and who has access in the restored cluster.
 
 // RestoreReport holds the information that a restore from a backup returns in addition to the result of an
 // ordinary recovery.

@@ -1,11 +1,3 @@
-// Package statecopy compares the master candidates' copies of the cluster state, and advises which one
-// to recover from. A recovery keeps one copy and erases the others, so the advice must be consistent:
-// the status output, and both the refusal and the plan of "gnt-cluster recover", take it from this
-// package. The package does no I/O.
-//
-// What another candidate reports about its copy is an unverified claim. Such a claim never suppresses a
-// warning, and no text supplied by that candidate is shown.
-
 package rpc
 
 import (
@@ -14,6 +6,14 @@ import (
 
 	"rolekey/cluster"
 )
+
+// The code in state_copy*.go compares the master candidates' copies of the cluster state, and advises
+// which one to recover from. A recovery keeps one copy and erases the others, so the advice must be
+// consistent: the status output, and both the refusal and the plan of "gnt-cluster recover", take it
+// from this code. It does no I/O.
+//
+// What another candidate reports about its copy is an unverified claim. Such a claim never suppresses a
+// warning, and no text supplied by that candidate is shown.
 
 // StateCopyEnd describes the last position of a candidate's raft log. It is zero if the candidate has no usable
 // copy of the cluster state.

@@ -1,8 +1,3 @@
-// Package machinekey proves that a machine holds the private half of one of root's default SSH keys,
-// such as ~/.ssh/id_ed25519. The machine uses the key to sign a claim, a fixed message that identifies
-// the cluster and the node. No fresh challenge is needed, because a machine that could sign once may
-// still have a copy of the key.
-
 package sshkeys
 
 import (
@@ -21,6 +16,11 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/pubkeys"
 )
+
+// This file proves that a machine holds the private half of one of root's default SSH keys, such as
+// ~/.ssh/id_ed25519. The machine uses the key to sign a claim, a fixed message that identifies the
+// cluster and the node. No fresh challenge is needed, because a machine that could sign once may still
+// have a copy of the key.
 
 // maxFile is the size limit in bytes for reading a key file. It exceeds the size of the largest private
 // key that ssh accepts.

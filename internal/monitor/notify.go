@@ -1,10 +1,3 @@
-// Package sdnotify reports the state of a daemon to the service manager with the protocol
-// of sd_notify(3). It sends datagrams with VARIABLE=value lines to the Unix socket in
-// NOTIFY_SOCKET.
-//
-// Without NOTIFY_SOCKET every call does nothing and succeeds. All functions may be used
-// concurrently.
-
 package monitor
 
 import (
@@ -16,6 +9,12 @@ import (
 	"strings"
 	"time"
 )
+
+// This file reports the state of a daemon to the service manager with the protocol of sd_notify(3). It
+// sends datagrams with VARIABLE=value lines to the Unix socket in NOTIFY_SOCKET.
+//
+// Without NOTIFY_SOCKET every call does nothing and succeeds. All functions may be used
+// concurrently.
 
 // NotifyReady reports that the daemon has started.
 func NotifyReady() error { return send("READY=1") }

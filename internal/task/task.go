@@ -1,4 +1,5 @@
-// Package task runs the goroutines of a daemon as groups, and waits for all of them.
+// Package task runs the goroutines of a daemon: it starts them as groups, waits for all of them, and
+// lets their loops sleep and wake up.
 //
 // Guarantees: if a task fails, the others are canceled, with its error as the cause of
 // their context. A panic or a runtime.Goexit becomes an error, so that one broken task

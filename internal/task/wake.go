@@ -1,9 +1,3 @@
-// Package wake helps loops to sleep and wake up. [Pause] is a sleep that can end early, [Poke] wakes
-// one loop, a [Bell] wakes any number of loops, and [Align] makes the periodic loops of a process wake
-// together.
-//
-// Everything in this package is safe for concurrent use.
-
 package task
 
 import (
@@ -11,6 +5,12 @@ import (
 	"sync"
 	"time"
 )
+
+// This file helps loops to sleep and wake up. [Pause] is a sleep that can end early, [Poke] wakes one
+// loop, a [Bell] wakes any number of loops, and [Align] makes the periodic loops of a process wake
+// together.
+//
+// Everything in this file is safe for concurrent use.
 
 // Poke wakes the loop that reads c, without blocking. c must have a buffer for one signal, so that a
 // loop that is busy receives the signal later.

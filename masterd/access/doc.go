@@ -86,12 +86,12 @@
 //  1. access.go and report.go: the inputs. ListRemaining calls every source of entries.
 //  2. assessment.go and member.go: which revocations a node has yet to complete.
 //  3. unconfirmed.go: entries for missing evidence. key_files.go, connections.go, leftovers.go and
-//     search.go: entries for what a report shows. sightings.go and unanswered.go: what is kept
+//     search.go: entries for what a report shows. reported_access.go and unanswered.go: what is kept
 //     from earlier reports. key_lines.go: key files as seen in replies other than reports.
 //     machine_owners.go, machine_keys.go and machine_people.go: the search for machine keys.
-//  4. exposure.go, entries.go, causes.go, standing.go and dismissed.go: entries, their IDs, and
+//  4. access_path.go, entries.go, causes.go, standing.go and dismissed.go: entries, their IDs, and
 //     dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.
-//  6. questions.go and clearance.go: what the master does next.
+//  6. questions.go and completion.go: what the master does next.
 //  7. use_periods.go, use_dating.go, use_judging.go and uses.go: logins with keys that were revoked.
 package access

@@ -1,6 +1,3 @@
-// Package sessions identifies the people and nodes behind the SSH connections that nodes report. It
-// does no I/O.
-
 package access
 
 import (
@@ -19,6 +16,9 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
+
+// The code in sessions*.go identifies the people and nodes behind the SSH connections that nodes
+// report. It does no I/O.
 
 // Limits on how much of a single node's report is included in the session list.
 const (

@@ -23,14 +23,14 @@
 //
 // Jobs run one at a time, in the order of their IDs. However, a revocation submitted by root on the
 // master runs ahead of other jobs (order.go), which are then called superseded. The revocation cancels
-// the superseded jobs that could undo it (overtaken.go). A job can be canceled until it has committed
+// the superseded jobs that could undo it (superseded.go). A job can be canceled until it has committed
 // a change. After that, it continues to the end of its current operation.
 //
 // # The end of a job
 //
 // After the job's operations, the engine waits until the services on the nodes have applied the
 // change (Table.AwaitServices). If a node has lost its role, the engine then runs a scan: it asks the other
-// nodes what is left of that node's access (survey.go). A scan that would delay a revocation
+// nodes what is left of that node's access (scan.go). A scan that would delay a revocation
 // continues in the background while later jobs run.
 //
 // A job reports problems as findings. A finding is open if it makes the job incomplete, and advisory

@@ -14,7 +14,7 @@ import (
 
 // Before a job asks the nodes which revoked access still works, it waits for nodes that are alive but
 // slow to confirm the map. If another job is queued in the meantime, the first job leaves the queue and
-// continues to wait in the background, as described in survey.go.
+// continues to wait in the background, as described in scan.go.
 
 var errJobWaits = errors.New("another job waits")
 

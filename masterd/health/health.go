@@ -1,6 +1,7 @@
-// Package health assesses the health of the nodes and the cluster, based on the replicated state and on
-// the master's last contact with each node. The status page, the node list and the metrics display this
-// assessment, and make no judgments of their own. An unknown state is never rated OK.
+// Package health assesses the health of the nodes and the cluster, and says what the administrator
+// should do. It uses the replicated state and the master's last contact with each node. The status
+// page, the node list and the metrics display this assessment, and make no judgments of their own. An
+// unknown state is never rated OK.
 //
 // The package is pure: it reads no clock and contacts no node.
 package health

@@ -1,7 +1,3 @@
-// Package verdict decides whether a cluster is healthy and, if not, what the administrator should do.
-// It combines the master's health assessment with the findings of the last gnt-cluster verify. The
-// status page and gnt-cluster status only display the result.
-
 package health
 
 import (
@@ -14,6 +10,10 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/masterd/redact"
 )
+
+// The code in verdict*.go decides whether a cluster is healthy and, if not, what the administrator
+// should do. It combines the master's health assessment with the findings of the last gnt-cluster
+// verify. The status page and gnt-cluster status only display the result.
 
 const codeExpired finding.Code = "service-certificates-expired"
 

@@ -1,6 +1,3 @@
-// Package clusterops implements the operations on the whole cluster: changing its settings and name,
-// redistributing the map, and verifying and repairing it.
-
 package jobs
 
 import (
@@ -13,6 +10,9 @@ import (
 	"rolekey/masterd/ops"
 	"rolekey/masterd/rapi/wire"
 )
+
+// The code in cluster*.go implements the operations on the whole cluster: changing its settings and
+// name, redistributing the map, and verifying and repairing it.
 
 // clusterOperations lists the operations that this package implements, each bound to its plan function.
 var clusterOperations = []engine.Operation{

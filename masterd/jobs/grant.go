@@ -1,6 +1,3 @@
-// Package grantops waits until the services on the nodes have applied changes to their grants, and
-// reports the services that have not. This wait runs at the end of every job.
-
 package jobs
 
 import (
@@ -21,6 +18,9 @@ import (
 	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 )
+
+// The code in grant*.go waits until the services on the nodes have applied changes to their grants, and
+// reports the services that have not. This wait runs at the end of every job.
 
 // grantOperations lists the operations that this package implements, each bound to its plan function.
 var grantOperations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}

@@ -1,10 +1,3 @@
-// Package nodeops implements the job operations that change nodes: their roles, addresses, host keys
-// and tags. Each operation has a plan, which checks the request and commits the change, and may have
-// steps that run after the commit.
-//
-// A node must be isolated before people with a scope can be root on it. Isolation bars the node from
-// becoming a master candidate, and the node confirms that it holds none of a candidate's keys or data.
-
 package jobs
 
 import (
@@ -21,6 +14,13 @@ import (
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
+
+// The code in node*.go implements the job operations that change nodes: their roles, addresses, host keys and
+// tags. Each operation has a plan, which checks the request and commits the change, and may have steps
+// that run after the commit.
+//
+// A node must be isolated before people with a scope can be root on it. Isolation bars the node from
+// becoming a master candidate, and the node confirms that it holds none of a candidate's keys or data.
 
 // nodeOperations binds each node operation that package ops declares to the function that implements it.
 var nodeOperations = []engine.Operation{

@@ -1,6 +1,3 @@
-// Package nodekeys contains the master's side of creating, installing and destroying a master
-// candidate's keys on a node.
-
 package jobs
 
 import (
@@ -12,6 +9,9 @@ import (
 	"rolekey/masterd/engine"
 	"rolekey/rpc"
 )
+
+// The code in node_keys*.go contains the master's side of creating, installing and destroying a master
+// candidate's keys on a node.
 
 // KeyNodes contains the calls to nodes that this package needs to manage a candidate's keys.
 type KeyNodes interface {

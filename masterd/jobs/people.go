@@ -1,6 +1,3 @@
-// Package accessops implements the operations that change people's access and the autolock of the
-// master candidates. At the end of every job, it also records which revoked access may still work.
-
 package jobs
 
 import (
@@ -10,6 +7,9 @@ import (
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 )
+
+// The code in people*.go implements the operations that change people's access and the autolock of the
+// master candidates. At the end of every job, it also records which revoked access may still work.
 
 // peopleOperations lists the operations that this package implements, each bound to its plan function.
 var peopleOperations = []engine.Operation{

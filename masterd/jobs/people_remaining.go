@@ -15,7 +15,7 @@ import (
 // job may have committed changes before failing.
 func recordRemaining(ctx context.Context, r *engine.Run) error {
 	list := slices.Concat(r.Preview, reportExposed(ctx, r))
-	// Omit the entries about exposed CA keys, which package grantops has already reported.
+	// Omit the entries about exposed CA keys, which reportExposed has already reported.
 	r.RecordAccess(r.Index, r.Preview.OmitReason(remaining.KnownRoot), nil)
 
 	for i, raw := range r.Job.Ops {

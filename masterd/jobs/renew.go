@@ -1,7 +1,3 @@
-// Package rotateops implements the job operations and steps that replace keys and certificates. A
-// renewal consists of parts, each of which is a job step that replaces one kind of key. Each kind has
-// its own safety rules; see masterd/jobs/README.rst.
-
 package jobs
 
 import (
@@ -12,6 +8,10 @@ import (
 	"rolekey/masterd/ops"
 	"rolekey/masterd/roles"
 )
+
+// The code in renew*.go implements the job operations and steps that replace keys and certificates. A
+// renewal consists of parts, each of which is a job step that replaces one kind of key. Each kind has
+// its own safety rules; see masterd/jobs/README.rst.
 
 // renewalOperations binds each renewal operation that package ops declares to the function that implements it.
 var renewalOperations = []engine.Operation{

@@ -1,5 +1,3 @@
-// Package jobs assembles the operations from the subpackages of masterd/ops into the table
-// that the engine uses to run jobs.
 package jobs
 
 import (

@@ -33,7 +33,7 @@ type NodeModifyRequest struct {
 }
 
 // NodeSetParams is the job that changes a node's role or addresses, which includes promotions and
-// demotions. Package nodeops implements it.
+// demotions. Package jobs implements it.
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
 		ID:            opcode.NodeSetParams,

@@ -6,6 +6,11 @@
 // The remote API encodes a job with a declaration, and package engine decodes the job with the same
 // declaration. The subpackages implement the operations: they contain the plans, which check a request
 // and commit its change, and the steps that run after the commit.
+//
+// # Direct operations
+//
+// The code in direct*.go plans the operations that run without a job. The Plan functions check a
+// request against the cluster state and return the command to commit. They commit nothing themselves.
 package ops
 
 import (

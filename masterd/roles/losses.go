@@ -1,7 +1,3 @@
-// Package losses compares two states of the cluster to determine which access people lose, and whether
-// anyone can still log in to the master. Safety checks, the order of the job queue and exit codes are
-// based on this comparison rather than on the form of a request. The package does no I/O.
-
 package roles
 
 import (
@@ -11,6 +7,10 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/masterd/state"
 )
+
+// The code in losses*.go compares two states of the cluster to determine which access people lose, and
+// whether anyone can still log in to the master. Safety checks, the order of the job queue and exit
+// codes are based on this comparison rather than on the form of a request. It does no I/O.
 
 // LossKind is a bit set of the ways in which a credential loses access.
 type LossKind uint

@@ -1,7 +1,3 @@
-// Package stall describes a stall: the cluster cannot commit changes although a majority of its voters
-// answers. Usually their disks are full or broken. The other cause is a feature level that is too low for
-// this release, at which the master is parked. Unlike an election, a stall lasts until somebody removes its
-// cause. The cluster status, /readyz and the errors of commands all show the same Report.
 package stall
 
 import (
@@ -13,6 +9,11 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/redact"
 )
+
+// This file describes a stall: the cluster cannot commit changes although a majority of its voters
+// answers. Usually their disks are full or broken. The other cause is a feature level that is too low
+// for this release, at which the master is parked. Unlike an election, a stall lasts until somebody
+// removes its cause. The cluster status, /readyz and the errors of commands all show the same Report.
 
 // Code is the finding code for a cluster that has stopped committing changes.
 const Code finding.Code = "changes-stopped"

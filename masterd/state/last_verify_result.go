@@ -1,12 +1,3 @@
-// Package lastverify defines what the replicated state keeps of the newest finished run of gnt-cluster
-// verify. The status shows the open findings and the nodes that the run missed, and the next run repeats
-// its failed logins. The record is separate from the job, so that the job can be archived like any other.
-//
-// A finding is open until its check has run again on its node, the check does not apply any more, or the
-// node is removed or added again. So a run passes on the earlier findings whose checks it has not made.
-//
-// The types are a stored format. The package is pure.
-
 package state
 
 import (
@@ -17,6 +8,15 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 )
+
+// This file defines what the replicated state keeps of the newest finished run of gnt-cluster verify.
+// The status shows the open findings and the nodes that the run missed, and the next run repeats its
+// failed logins. The record is separate from the job, so that the job can be archived like any other.
+//
+// A finding is open until its check has run again on its node, the check does not apply any more, or the
+// node is removed or added again. So a run passes on the earlier findings whose checks it has not made.
+//
+// The types are a stored format.
 
 // LevelLastVerify is the feature level from which the state stores a Result, and a job update may have a Coverage.
 const LevelLastVerify = 13

@@ -1,10 +1,3 @@
-// Package machines finds the ID under which the cluster state keeps the records about a machine.
-//
-// That ID is normally the UUID of the machine's node. But a node keeps its UUID when other hardware
-// replaces its machine, so the state moves the former machine's records to an ID of their own. Code that
-// has a fact about a machine therefore notes the node's incarnation too, and asks [Installation] for the
-// ID. No other code outside the state derives it.
-
 package state
 
 import (
@@ -13,6 +6,13 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 )
+
+// This file finds the ID under which the cluster state keeps the records about a machine.
+//
+// That ID is normally the UUID of the machine's node. But a node keeps its UUID when other hardware
+// replaces its machine, so the state moves the former machine's records to an ID of their own. Code that
+// has a fact about a machine therefore notes the node's incarnation too, and asks [Installation] for the
+// ID. No other code outside the state derives it.
 
 // Installation identifies the machine that a node had in one incarnation.
 type Installation struct {

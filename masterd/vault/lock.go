@@ -1,14 +1,3 @@
-// Package lock implements autolock: it encrypts a candidate's keyring with a lock key, so that the
-// candidate's disk alone reveals nothing.
-//
-// The lock key is random, and different on each candidate. A directory next to the keyring holds a copy
-// of it for each person who may unlock the candidate, encrypted to that person's public key. The
-// plaintext key is also kept in a file on a memory file system, so masterd can restart unattended.
-// After a reboot, a person must unlock the candidate, unless its TPM does; see Enrollment.
-//
-// A change of the lock may be interrupted at any moment. The encrypted copies of the key that opens the
-// keyring are then still on disk, and Follow completes the change.
-
 package vault
 
 import (
@@ -24,6 +13,17 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/seal"
 )
+
+// The code in lock*.go implements autolock: it encrypts a candidate's keyring with a lock key, so that
+// the candidate's disk alone reveals nothing.
+//
+// The lock key is random, and different on each candidate. A directory next to the keyring holds a copy
+// of it for each person who may unlock the candidate, encrypted to that person's public key. The
+// plaintext key is also kept in a file on a memory file system, so masterd can restart unattended.
+// After a reboot, a person must unlock the candidate, unless its TPM does; see Enrollment.
+//
+// A change of the lock may be interrupted at any moment. The encrypted copies of the key that opens the
+// keyring are then still on disk, and Follow completes the change.
 
 // LockConfig configures a Lock or an Enrollment. Only Paths is required.
 type LockConfig struct {

@@ -1,4 +1,5 @@
-// Package vault holds the keys that make a node a master candidate.
+// Package vault holds the keys that make a node a master candidate, and protects them on its disk with
+// autolock (see lock.go).
 //
 // A candidate has a client key with a certificate, by which other nodes recognize its calls, and a
 // signing key, with which it signs candidate maps. Both keys are sealed (encrypted and authenticated)

@@ -1,6 +1,3 @@
-// Package callerror classifies the errors of failed calls to nodes. It does this on behalf of package
-// health, which does not handle operating system errors itself.
-
 package verify
 
 import (
@@ -12,6 +9,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/health"
 )
+
+// This file classifies the errors of failed calls to nodes. It does this on behalf of package health,
+// which does not handle operating system errors itself.
 
 // ErrSlow is wrapped in the error of a call that timed out although the node still answers health
 // checks.

@@ -1,6 +1,5 @@
-// Package access looks for revoked SSH keys that still work although root's key files do not list
-// them. Identifiers call these keys "lost": they belong to a person or a node that has lost access to
-// this machine. The package changes nothing.
+// Package access looks for revoked SSH keys that still work although root's key files do not list them.
+// The results go into the node's access report. The package changes nothing.
 //
 // Removing a key from authorized_keys does not prove that it is useless. sshd may get it from an
 // AuthorizedKeysCommand or run with an older configuration, and the key may give access to another

@@ -1,7 +1,3 @@
-// Package late runs the checks for an access report, which may be slow or hang. A report waits for a
-// check only until its deadline. The check then continues in the background, and a later report can use
-// its result. So a slow check does not cause additional runs to pile up.
-
 package access
 
 import (
@@ -13,6 +9,10 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 )
+
+// This file runs the checks for an access report, which may be slow or hang. A report waits for a check
+// only until its deadline. The check then continues in the background, and a later report can use its
+// result. So a slow check does not cause additional runs to pile up.
 
 // maxRunAge is the timeout for one run of a check. It is also the maximum age, measured from the start of
 // the run, at which a late result is still used.

@@ -1,10 +1,3 @@
-// Package blocklist keeps the list of people whom the local administrator has blocked on this node,
-// regardless of the map. Such a block is called a denial. Denials are meant for a cluster that has lost
-// the majority of its voters, and therefore cannot remove a person.
-//
-// A denial applies to SSH keys, so a person cannot evade it by using another name. Only the local
-// administrator can lift a denial. If a map could do so, whoever controls the master could restore the
-// access by removing and re-adding the person.
 package blocklist
 
 import (
@@ -20,6 +13,14 @@ import (
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
+
+// This file keeps the list of people whom the local administrator has blocked on this node, regardless
+// of the map. Such a block is called a denial. Denials are meant for a cluster that has lost the
+// majority of its voters, and therefore cannot remove a person.
+//
+// A denial applies to SSH keys, so a person cannot evade it by using another name. Only the local
+// administrator can lift a denial. If a map could do so, whoever controls the master could restore the
+// access by removing and re-adding the person.
 
 // DenialsFile is the name of the file in the node directory that stores the denials. Its format is described
 // in noded/identity/README.rst.

@@ -1,10 +1,3 @@
-// Package evict keeps the list of evicted master candidates. The local administrator evicts a candidate
-// to make this node refuse its calls. Eviction is meant for cases in which the master cannot demote the
-// candidate.
-//
-// An eviction ends automatically once the current map shows that the evicted node has lost the
-// candidate role, or has been re-added (it has a later incarnation).
-
 package blocklist
 
 import (
@@ -23,6 +16,13 @@ import (
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
+
+// The code in evict*.go keeps the list of evicted master candidates. The local administrator evicts a
+// candidate to make this node refuse its calls. Eviction is meant for cases in which the master cannot
+// demote the candidate.
+//
+// An eviction ends automatically once the current map shows that the evicted node has lost the
+// candidate role, or has been re-added (it has a later incarnation).
 
 // EvictionsConfig holds the settings and dependencies of Evictions.
 type EvictionsConfig struct {

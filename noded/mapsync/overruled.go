@@ -1,9 +1,3 @@
-// Package overruled detects when a cluster recovery has overruled this node's map. A recovery may
-// continue from an older map than the one that this node holds. The node's map is then called
-// overruled, and the revocations in that map may have been undone. The package reports this problem
-// until the local administrator confirms the map in force. It also keeps the overruled map as proof for
-// the master.
-
 package mapsync
 
 import (
@@ -21,6 +15,12 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
+
+// The code in overruled*.go detects when a cluster recovery has overruled this node's map. A recovery
+// may continue from an older map than the one that this node holds. The node's map is then called
+// overruled, and the revocations in that map may have been undone. This code reports this problem
+// until the local administrator confirms the map in force. It also keeps the overruled map as proof for
+// the master.
 
 // maxUnlisted is the maximum number of nodes in rpc.Overruled.Unlisted.
 const maxUnlisted = 64

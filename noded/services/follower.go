@@ -15,7 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Files stores the files of each grant on disk. Package grantfiles implements it.
+// Files stores the files of each grant on disk. [Store] implements it.
 type Files interface {
 	Ready(grant, group string) error
 	Put(grant, group string, files map[string][]byte) (changed bool, err error)

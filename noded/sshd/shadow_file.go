@@ -1,5 +1,3 @@
-// Package shadowfile reads the state of an account's password from /etc/shadow.
-
 package sshd
 
 import (
@@ -8,6 +6,8 @@ import (
 
 	"rolekey/internal/paths"
 )
+
+// This file reads the state of an account's password from /etc/shadow.
 
 // IsPasswordLocked reports whether the account's password is locked, by the rule that sshd uses. It returns
 // false if the file cannot be read, or does not list the account.

@@ -1,4 +1,5 @@
-// Package sshfiles keeps the SSH files of this machine in line with the cluster's map and roster.
+// Package sshfiles keeps the SSH files of this machine in line with the cluster's map and roster, and
+// ends the sessions of the keys that it removes.
 //
 // These files are authorized_keys, through which sshd admits the candidates and administrators, and the
 // files that the ssh client needs to reach other nodes: known_hosts and a drop-in for ssh_config. The
@@ -8,7 +9,7 @@
 // On request, it comments out such a line if a map has revoked the key.
 //
 // [Files.Authorize] decides which keys belong in which files. Package sshkeys edits each file, and
-// package upkeep decides when to do so.
+// the [Reconciler] decides when to do so.
 //
 // # Key files
 //

@@ -1,10 +1,3 @@
-// Package emergency decides which keys open the managed account without Rolekey. Such a key is an
-// emergency key.
-//
-// A machine that leaves its cluster deletes the administrators' keys if it has an emergency key, so a
-// wrong answer can lock everybody out. Each check therefore has three outcomes (Verdict), and a key
-// counts only if all checks are certain. noded/sshfiles/README.rst gives the rules.
-
 package sshfiles
 
 import (
@@ -12,6 +5,13 @@ import (
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
 )
+
+// The code in emergency*.go decides which keys open the managed account without Rolekey. Such a key is
+// an emergency key.
+//
+// A machine that leaves its cluster deletes the administrators' keys if it has an emergency key, so a
+// wrong answer can lock everybody out. Each check therefore has three outcomes (Verdict), and a key
+// counts only if all checks are certain. noded/sshfiles/README.rst gives the rules.
 
 // KeyVerdict says whether a key opens the account. A greater value is a better outcome.
 type KeyVerdict int

@@ -1,9 +1,3 @@
-// Package keyhistory keeps a record of the SSH keys that this node's verified maps have listed.
-//
-// noded needs the record to recognise its own lines in authorized_keys after another program has moved
-// them outside the BEGIN and END markers, to know which keys a map has revoked, and to name the
-// owner of such a key in the audit log. The history grants no access.
-
 package sshfiles
 
 import (
@@ -18,6 +12,12 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 )
+
+// This file keeps a record of the SSH keys that this node's verified maps have listed.
+//
+// noded needs the record to recognise its own lines in authorized_keys after another program has moved
+// them outside the BEGIN and END markers, to know which keys a map has revoked, and to name the
+// owner of such a key in the audit log. The history grants no access.
 
 // origin says where a key was seen.
 type origin string

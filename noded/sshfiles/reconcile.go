@@ -1,14 +1,3 @@
-// Package upkeep decides when to write the SSH files: after each new map, before the written keys
-// expire, and when other programs have changed the files. It also ends the sessions of keys that have
-// been removed from the files.
-//
-// Package sshfiles writes the files, and package logins ends the sessions. This package calls the two
-// in the right order. A key is marked as revoked before it is removed from authorized_keys, because the
-// file may be the only record that the key was valid. Until the removal, package logins must keep
-// looking for new sessions with that key. So it is told only afterwards that sshd refuses the key.
-//
-// The kernel reports changes of the files. In case it does not, Run also reads the files regularly.
-
 package sshfiles
 
 import (
@@ -31,6 +20,17 @@ import (
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
+
+// The code in reconcile*.go decides when to write the SSH files: after each new map, before the written
+// keys expire, and when other programs have changed the files. It also ends the sessions of keys that
+// have been removed from the files.
+//
+// [Files] writes the files, and package logins ends the sessions. The Reconciler calls the two
+// in the right order. A key is marked as revoked before it is removed from authorized_keys, because the
+// file may be the only record that the key was valid. Until the removal, package logins must keep
+// looking for new sessions with that key. So it is told only afterwards that sshd refuses the key.
+//
+// The kernel reports changes of the files. In case it does not, Run also reads the files regularly.
 
 // ReconcilerConfig holds the dependencies of an Upkeep.
 type ReconcilerConfig struct {

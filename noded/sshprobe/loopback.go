@@ -1,7 +1,3 @@
-// Package loopback picks the source address for connections to the local sshd that end without a login.
-// sshd, sshguard and fail2ban block the source addresses of such connections, so the address must not
-// be one that is used for traffic between machines.
-
 package sshprobe
 
 import (
@@ -10,6 +6,10 @@ import (
 	"net/netip"
 	"slices"
 )
+
+// This file picks the source address for connections to the local sshd that end without a login. sshd,
+// sshguard and fail2ban block the source addresses of such connections, so the address must not be one
+// that is used for traffic between machines.
 
 // PickLoopbackAddress returns a loopback source address for a connection to one of this machine's addresses.
 // For IPv4 it picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice.

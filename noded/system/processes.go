@@ -1,5 +1,3 @@
-// Package system lists the processes of this machine and their TCP connections, and determines the
-// role of each sshd process. It reads proc(5) and queries sock_diag(7).
 package system
 
 import (

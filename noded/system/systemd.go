@@ -1,10 +1,3 @@
-// Package systemd reads sshd's logins from the journal, lists and stops the processes of SSH sessions,
-// and lists the sockets for which systemd starts sshd. It runs journalctl and systemctl instead of
-// linking libsystemd, because Rolekey is built without cgo.
-//
-// In this package, a scope is a systemd scope unit: the cgroup that holds the processes of a logind
-// session or of a tmux pane.
-
 package system
 
 import (
@@ -18,6 +11,13 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
 )
+
+// The code in systemd*.go reads sshd's logins from the journal, lists and stops the processes of SSH
+// sessions, and lists the sockets for which systemd starts sshd. It runs journalctl and systemctl
+// instead of linking libsystemd, because Rolekey is built without cgo.
+//
+// In this code, a scope is a systemd scope unit: the cgroup that holds the processes of a logind
+// session or of a tmux pane.
 
 // Systemd gives access to the journal, sessions and units of a machine that runs systemd.
 type Systemd struct {

@@ -1,11 +1,3 @@
-// Package proctable lists the processes of a machine. It caches them, so that the cost depends mainly
-// on the number of SSH logins rather than on the number of processes.
-//
-// Most processes of a busy machine are bystanders: they are older than a few seconds, do not belong to
-// sshd, and do not descend from an SSH connection. That can change only if the process executes another
-// program. So a Table caches bystanders, and the caller's Look specifies whether to check them again. A
-// process that reuses a PID has a different inode in /proc, and is treated as new.
-
 package system
 
 import (
@@ -15,6 +7,14 @@ import (
 	"sync/atomic"
 	"time"
 )
+
+// The code in table*.go lists the processes of a machine. It caches them, so that the cost depends
+// mainly on the number of SSH logins rather than on the number of processes.
+//
+// Most processes of a busy machine are bystanders: they are older than a few seconds, do not belong to
+// sshd, and do not descend from an SSH connection. That can change only if the process executes another
+// program. So a Table caches bystanders, and the caller's Look specifies whether to check them again. A
+// process that reuses a PID has a different inode in /proc, and is treated as new.
 
 // oldEnough is the minimum age at which a process is cached. A younger process may have just been
 // forked by systemd for a connection, and may be about to execute sshd.

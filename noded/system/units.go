@@ -1,7 +1,3 @@
-// Package unitctl defines the interface to systemd through which noded reloads or restarts services, so
-// that they load their changed files. Package noded/units implements it with systemctl, and package
-// unitctltest simulates it.
-
 package system
 
 import (
@@ -10,6 +6,10 @@ import (
 
 	"rolekey/cluster"
 )
+
+// This file defines the interface to systemd through which noded reloads or restarts services, so that
+// they load their changed files. Package noded/units implements it with systemctl, and package
+// systemtest simulates it.
 
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
 var ErrNoSystemd = cluster.Errorf(cluster.CodeUnavailable, "this machine does not run systemd").

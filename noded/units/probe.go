@@ -1,6 +1,3 @@
-// Package handshake finds out which certificate a TLS server on this machine presents, and which CAs it
-// accepts for client certificates. It sends no certificate and no application data.
-
 package units
 
 import (
@@ -16,6 +13,9 @@ import (
 	"slices"
 	"syscall"
 )
+
+// This file finds out which certificate a TLS server on this machine presents, and which CAs it accepts
+// for client certificates. It sends no certificate and no application data.
 
 // ProbeTarget is the TLS server to probe.
 type ProbeTarget struct {

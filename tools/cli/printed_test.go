@@ -245,7 +245,7 @@ func listCommands(cmd *cobra.Command) (paths []string) {
 }
 
 // TestTableAgreesWithRemoteAPI runs every command over the remote API, which must refuse exactly the
-// commands that need root according to package commandline.
+// commands that need root according to package finding.
 func TestTableAgreesWithRemoteAPI(t *testing.T) {
 	u := newAPIUser(t)
 	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"

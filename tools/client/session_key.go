@@ -1,8 +1,3 @@
-// Package sessionkey finds the public key that authenticated the SSH session in which a process was
-// started. It reads proc(5) and the file that sshd writes with "ExposeAuthInfo yes". A user who is root
-// in the session can forge both, so the result is only for audit records and must not be used to grant
-// access.
-
 package client
 
 import (
@@ -19,6 +14,10 @@ import (
 	"rolekey/internal/bounded"
 	"rolekey/internal/input/pubkeys"
 )
+
+// This file finds the public key that authenticated the SSH session in which a process was started. It
+// reads proc(5) and the file that sshd writes with "ExposeAuthInfo yes". A user who is root in the
+// session can forge both, so the result is only for audit records and must not be used to grant access.
 
 const (
 	authVariable = "SSH_USER_AUTH="

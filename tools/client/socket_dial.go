@@ -1,7 +1,3 @@
-// Package daemonsocket connects commands to the unix socket of noded or masterd, and detects a frozen
-// daemon. The kernel accepts connections even for a frozen process, so the package sends the daemon
-// liveness probes. A call may take arbitrarily long as long as the daemon answers the probes.
-
 package client
 
 import (
@@ -20,6 +16,10 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
 )
+
+// This file connects commands to the unix socket of noded or masterd, and detects a frozen daemon. The
+// kernel accepts connections even for a frozen process, so this code sends the daemon liveness
+// probes. A call may take arbitrarily long as long as the daemon answers the probes.
 
 const (
 	// probeTimeout is the timeout for a daemon's reply to a liveness probe.

@@ -1,6 +1,3 @@
-// Package keyboard provides interruptible reads from a terminal. Without it, a program that handles
-// SIGINT would keep waiting at a prompt after the user presses Ctrl-C.
-
 package console
 
 import (
@@ -11,6 +8,9 @@ import (
 
 	"golang.org/x/term"
 )
+
+// This file provides interruptible reads from a terminal. Without it, a program that handles SIGINT
+// would keep waiting at a prompt after the user presses Ctrl-C.
 
 // Keyboard reads from a terminal. Its methods return context.Canceled when the program is interrupted,
 // after which the Reader must not be used again.

@@ -1,8 +1,8 @@
-// Package suggest finds the word that a user has probably meant.
-
 package console
 
 import "strings"
+
+// This file finds the word that a user has probably meant.
 
 // maxTyped is the maximum length of a mistyped word for which FindNearest looks for suggestions.
 const maxTyped = 64

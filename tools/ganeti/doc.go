@@ -4,7 +4,6 @@
 // Its subpackages act as clients of Rolekey's and Ganeti's commands. No daemon imports them.
 //
 //	host         reads and changes this machine, and reaches the others with Ganeti's ssh
-//	machinekeys  finds keys with which one node can log in to another, regardless of roles
 //	adopt        takes over from Ganeti, step by step
 //	rolesync     copies the node roles from Ganeti to Rolekey
 //	status       compares the Ganeti cluster with the Rolekey cluster

@@ -1,15 +1,15 @@
-// Package helptext holds the long description of every command, for --help and for the man pages.
-//
-// In the text files, a line "== COMMAND PATH" begins the description of a command, and a line
-// "== PROGRAM: TITLE" begins a further section of the program's man page. Blank lines separate
-// paragraphs, "- " begins an item of a list, and indented lines are shown as they are.
-
 package help
 
 import (
 	"embed"
 	"strings"
 )
+
+// This file holds the long description of every command, for --help and for the man pages.
+//
+// In the text files, a line "== COMMAND PATH" begins the description of a command, and a line
+// "== PROGRAM: TITLE" begins a further section of the program's man page. Blank lines separate
+// paragraphs, "- " begins an item of a list, and indented lines are shown as they are.
 
 //go:embed *.txt
 var files embed.FS

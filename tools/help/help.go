@@ -1,6 +1,6 @@
 // Package help prints the help pages of all of Rolekey's programs, and builds the error messages for
-// mistyped commands and options. The man page generator uses the same functions. The long descriptions
-// of the commands are in package helptext.
+// mistyped or misused commands and options. The man page generator uses the same functions. The long
+// descriptions of the commands are in the text files of this folder.
 package help
 
 import (

@@ -1,9 +1,3 @@
-// Package optionrules rejects command lines in which an option would be silently ignored, if ignoring
-// it could grant more access than intended or drop a key. Other options may be repeated, and the last
-// value wins, as in Ganeti.
-//
-// Errors never contain the value of an option, which may be a secret.
-
 package help
 
 import (
@@ -14,6 +8,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
+
+// This file rejects command lines in which an option would be silently ignored, if ignoring it could
+// grant more access than intended or drop a key. Other options may be repeated, and the last value
+// wins, as in Ganeti.
+//
+// Errors never contain the value of an option, which may be a secret.
 
 // CheckOptions returns an error if the command line args violates an entry of the rules table, for example by
 // repeating an option that may be given only once. cmd is the command that cobra has selected for args.

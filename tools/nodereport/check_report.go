@@ -1,5 +1,3 @@
-// Package nodereport fetches the result of the command "noded check" from the running daemon, and
-// prints it.
 package nodereport
 
 import (

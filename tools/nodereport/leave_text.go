@@ -1,7 +1,3 @@
-// Package leavetext contains the messages that `noded leave` and `gnt-cluster destroy` share. They tell
-// the user what happens to the SSH keys that are authorized for root, or for the administrators' shared
-// account, when a machine leaves the cluster.
-
 package nodereport
 
 import (
@@ -14,6 +10,10 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 )
+
+// This file contains the messages that `noded leave` and `gnt-cluster destroy` share. They tell the
+// user what happens to the SSH keys that are authorized for root, or for the administrators' shared
+// account, when a machine leaves the cluster.
 
 // The name and the help text of the option that deletes the administrators' SSH keys.
 const (

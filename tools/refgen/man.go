@@ -104,7 +104,7 @@ func (p *page) addExamples(c *cobra.Command) {
 	}
 }
 
-// addSections adds the extra man page sections that package helptext defines for program. If EXIT
+// addSections adds the extra man page sections that package help defines for program. If EXIT
 // STATUS is not among them, it also adds the standard list of exit statuses.
 func (p *page) addSections(program *cobra.Command) {
 	var titles []string

@@ -20,7 +20,7 @@ var special = regexp.MustCompile(`(^|[ (])(` + strings.Join([]string{
 
 var escapes = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "|", `\|`, "_", `\_`)
 
-// convertText converts plain text, in the format that package helptext describes, to reStructuredText.
+// convertText converts plain text, in the format that package help describes, to reStructuredText.
 // Links are made relative to the page at path.
 func convertText(text, path, indent string) string {
 	var blocks []string

@@ -1,7 +1,3 @@
-// Package sshparse extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH supports
-// but that library lacks: DSA and ML-DSA. Such keys are parsed as opaque data. They have a fingerprint
-// and can be offered to sshd, but cannot verify signatures.
-
 package pubkeys
 
 import (
@@ -13,6 +9,10 @@ import (
 
 	"golang.org/x/crypto/ssh"
 )
+
+// This file extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH supports but that
+// library lacks: DSA and ML-DSA. Such keys are parsed as opaque data. They have a fingerprint and can
+// be offered to sshd, but cannot verify signatures.
 
 // keyFormat describes the wire format of a key type.
 type keyFormat struct {

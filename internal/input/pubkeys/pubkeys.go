@@ -1,5 +1,5 @@
-// Package pubkeys reads the public SSH keys that people give to Rolekey, and decides whether an
-// argument is a key or the name of a file.
+// Package pubkeys parses public SSH keys, above all those that people give to Rolekey, and decides
+// whether an argument is a key or the name of a file.
 //
 // An input is either accepted in full, or rejected with an error that gives the cause. The package does
 // not judge whether a key is strong enough or fits a purpose; its callers do. Errors never quote text

@@ -1,6 +1,7 @@
-// Package fault defines how a node reports a problem to the master: as a code plus a few facts of
-// limited size. A node may be hostile, so a fault has no severity, subject, expiry or command. The
-// master adds these when it turns the fault into a finding.
+// Package fault defines how a node reports to the master that something is wrong, or that a check was
+// inconclusive. A fault is a code plus a few facts of limited size. A node may be hostile, so a fault
+// has no severity, subject, expiry or command. The master adds these when it turns the fault into a
+// finding.
 package fault
 
 import (

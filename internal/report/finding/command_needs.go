@@ -1,13 +1,13 @@
-// Package commandline knows what is needed to print a call of gnt-cluster, gnt-node or gnt-job so that
-// it works where it is read: which connections to the master accept the command, and what the programs
-// are called on a machine that also has Ganeti.
-
 package finding
 
 import (
 	"slices"
 	"strings"
 )
+
+// The code in command*.go knows what is needed to print a call of gnt-cluster, gnt-node or gnt-job so
+// that it works where it is read: which connections to the master accept the command, and what the
+// programs are called on a machine that also has Ganeti.
 
 // CommandNeed is what a command requires of the way in which it reaches the cluster.
 type CommandNeed int

@@ -1,5 +1,6 @@
-// Package readiness defines the types with which nodes and the master report how well a cluster is
-// prepared for an emergency. Package masterd/health computes the Report.
+// Package readiness describes how well a cluster is prepared for an emergency, and whether a daemon
+// would survive a restart. Nodes and the master report with its types. Package masterd/health computes
+// the Report.
 package readiness
 
 import (

@@ -1,7 +1,3 @@
-// Package startfiles checks the files that a daemon needs for its next start. It compares the files
-// with what the daemon holds in memory, and can rewrite them from memory. A daemon reads these files
-// only once, so a lost file would otherwise go unnoticed until a restart.
-
 package readiness
 
 import (
@@ -16,6 +12,10 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 )
+
+// The code in start_files*.go checks the files that a daemon needs for its next start. It compares the
+// files with what the daemon holds in memory, and can rewrite them from memory. A daemon reads these
+// files only once, so a lost file would otherwise go unnoticed until a restart.
 
 // The requests on masterd's Unix socket that check and repair its startup files.
 const (

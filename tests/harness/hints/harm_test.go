@@ -74,7 +74,7 @@ var mentions = []string{
 	"tools/cli/nodes/add.go printAdmission",
 
 	// These repeat the user's own command, and say where it is accepted.
-	"masterd/ops/admissions.go checkRemoteAdmission",
+	"masterd/ops/join_tokens.go checkRemoteAdmission",
 	"masterd/ops/direct.go",
 
 	// These return a bare command, for JSON or for callers that add the condition.

@@ -1,3 +1,3 @@
-// Package clusterwide implements the commands that create, show, configure and destroy the cluster
-// as a whole.
+// Package clusterwide implements the commands that create, show, check, configure and destroy the
+// cluster as a whole.
 package clusterwide

@@ -2,7 +2,7 @@
 // cluster.
 //
 // The commands promote and demote (roles.go) are short forms of modify (modify.go). All three send a
-// wire.NodeModify, and the master decides whether the change is allowed. Package jobrun submits the job
-// and waits for it. This package composes the result message (result.go), and package jobend adds the
+// wire.NodeModify, and the master decides whether the change is allowed. Package core submits the job
+// and waits for it. This package composes the result message (result.go), and package jobresult adds the
 // parts of the change that are not yet in effect.
 package nodes

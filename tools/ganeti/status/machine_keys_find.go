@@ -1,9 +1,3 @@
-// Package machinekeys finds machine keys that give one node root access to another. A machine key is a
-// private key that ssh offers by default when root runs it on a node.
-//
-// Demoting the node does not revoke such a key. Rolekey reports the key but does not remove it, because
-// the site's administrators installed it.
-
 package status
 
 import (
@@ -16,6 +10,12 @@ import (
 	"rolekey/internal/task"
 	"rolekey/tools/ganeti"
 )
+
+// The code in machine_keys*.go finds machine keys that give one node root access to another. A machine
+// key is a private key that ssh offers by default when root runs it on a node.
+//
+// Demoting the node does not revoke such a key. Rolekey reports the key but does not remove it, because
+// the site's administrators installed it.
 
 const maxParallelKeySearches = 16
 

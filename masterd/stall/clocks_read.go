@@ -1,11 +1,3 @@
-// Package voterclocks reads and compares the voters' clocks. A master can get its maps signed only if
-// its clock is close to the clocks of a majority of the voters. The package determines which nodes meet
-// that condition.
-//
-// The readings are used to explain failures, to reject requests that cannot succeed, and to choose a
-// new master. A reading never replaces a signature, so a node cannot extend its access by lying about
-// its clock.
-
 package stall
 
 import (
@@ -23,6 +15,14 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 )
+
+// The code in clocks*.go reads and compares the voters' clocks. A master can get its maps signed only
+// if its clock is close to the clocks of a majority of the voters. This code determines which nodes
+// meet that condition.
+//
+// The readings are used to explain failures, to reject requests that cannot succeed, and to choose a
+// new master. A reading never replaces a signature, so a node cannot extend its access by lying about
+// its clock.
 
 // ClockNodes calls the daemons of other candidates.
 type ClockNodes interface {

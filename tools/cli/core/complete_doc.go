@@ -1,4 +1,0 @@
-// Package complete provides shell completion for options and arguments, with names fetched from the
-// cluster.
-
-package core
