@@ -1,5 +1,5 @@
 // Package monitor reports the state of a daemon to the programs that watch it. It serves /metrics,
-// /healthz and /readyz, and notifies systemd.
+// /healthz and /readyz, notifies systemd, and creates the log.
 //
 // Clients on this machine see everything, and the clients listed in Config.Clients see all metrics.
 // Other clients see only the information that the daemon's GET /v1/health makes public. The package

@@ -9,12 +9,29 @@
 // All functions may be used concurrently.
 package paths
 
-import "path/filepath"
+import (
+	"fmt"
+	"path/filepath"
+)
 
 // Layout provides the paths of Rolekey's files under a root directory. The zero Layout gives the
 // standard system paths.
 type Layout struct {
 	Root string // absolute path of the root directory; empty means /
+}
+
+// NewLayout returns the layout below root, which may be a relative path. An empty root means "/".
+func NewLayout(root string) (Layout, error) {
+	if root == "" {
+		return Layout{}, nil
+	}
+
+	abs, err := filepath.Abs(root)
+	if err != nil {
+		return Layout{}, fmt.Errorf("find root directory: %w", err)
+	}
+
+	return Layout{Root: abs}, nil
 }
 
 // In returns the location of an absolute system path under l.Root.

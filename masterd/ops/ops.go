@@ -4,8 +4,8 @@
 // that it runs without a job.
 //
 // The remote API encodes a job with a declaration, and package engine decodes the job with the same
-// declaration. The subpackages implement the operations: they contain the plans, which check a request
-// and commit its change, and the steps that run after the commit.
+// declaration. Package jobs implements the operations that run as jobs: it contains the plans, which
+// check a request and commit its change, and the steps that run after the commit.
 //
 // # Direct operations
 //

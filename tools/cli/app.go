@@ -15,6 +15,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/help"
 )
 
@@ -100,7 +101,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 			return err
 		}
 		if err := help.CheckOptions(c, a.run.Args); err != nil {
-			return core.UsageErrorf("%v", err)
+			return console.UsageErrorf("%v", err)
 		}
 
 		a.run.IgnoresYes = help.IgnoresYes(c)
@@ -117,7 +118,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 			return nil
 		}
 		c.SetOut(a.run.Err)
-		return errors.Join(c.Help(), &core.ExitError{Code: ExitFailed, Text: ""})
+		return errors.Join(c.Help(), &console.ExitError{Code: ExitFailed, Text: ""})
 	}
 
 	a.prepareCommands(cmd)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // defaultsVar maps a command to the environment variable that holds its default arguments. All these
@@ -30,7 +30,7 @@ func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 
 	words, ok := splitShellWords(text)
 	if !ok {
-		return nil, core.UsageErrorf("$%s: a quote is not closed", name)
+		return nil, console.UsageErrorf("$%s: a quote is not closed", name)
 	}
 	return slices.Concat([]string{cmd.Name()}, words, own), nil
 }

@@ -4,19 +4,20 @@ import (
 	"io"
 
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // Exit codes.
 const (
-	ExitOK           = core.ExitOK
-	ExitFailed       = core.ExitFailed
-	ExitPending      = core.ExitPending   // the change is committed, but not yet effective on all nodes
-	ExitNoQuorum     = core.ExitNoQuorum  // the cluster has no quorum to make decisions
-	ExitNoCluster    = core.ExitNoCluster // this machine is in no cluster
-	ExitNotMaster    = core.ExitNotMaster // another node is the master
-	ExitNodeSetup    = core.ExitNodeSetup // a node could not be set up
-	ExitDeclined     = core.ExitDeclined  // the confirmation was declined
-	ExitUnknownField = core.ExitUnknownField
+	ExitOK           = console.ExitOK
+	ExitFailed       = console.ExitFailed
+	ExitPending      = console.ExitPending   // the change is committed, but not yet effective on all nodes
+	ExitNoQuorum     = console.ExitNoQuorum  // the cluster has no quorum to make decisions
+	ExitNoCluster    = console.ExitNoCluster // this machine is in no cluster
+	ExitNotMaster    = console.ExitNotMaster // another node is the master
+	ExitNodeSetup    = console.ExitNodeSetup // a node could not be set up
+	ExitDeclined     = console.ExitDeclined  // the confirmation was declined
+	ExitUnknownField = console.ExitUnknownField
 )
 
 // Report prints err to w in the format of this package's programs, and returns the matching exit code.

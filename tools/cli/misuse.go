@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 	"rolekey/tools/help"
 )
 
@@ -25,16 +26,16 @@ func explainFlagError(c *cobra.Command, err error) error {
 		// The subcommand is unknown, which makes its options unknown too. Report the subcommand.
 		return unknownCommand(c, given)
 	case errors.As(err, &foreign) && errors.As(err, &value):
-		return core.UsageErrorf("--%s: %s", value.GetFlag().Name, foreign)
+		return console.UsageErrorf("--%s: %s", value.GetFlag().Name, foreign)
 	case errors.As(err, &value):
 		return core.BadValue(c, value.GetFlag().Name, value.GetValue(), explainValue(value))
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
 		if all := matchPrefix(listOptionNames(c.Flags()), unknown.GetSpecifiedName()); len(all) > 1 {
-			return core.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
+			return console.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
 		}
 	}
 
-	return core.UsageErrorf("%v", help.ExplainFlagError(c, err))
+	return console.UsageErrorf("%v", help.ExplainFlagError(c, err))
 }
 
 // explainValue returns an error that tells the user what a valid value of the option looks like.
@@ -73,9 +74,9 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	case known && instead == "":
 		return nil
 	case known:
-		return core.UsageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
+		return console.UsageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
 	}
-	return core.UsageErrorf("%v", help.RefuseCommand(c, args))
+	return console.UsageErrorf("%v", help.RefuseCommand(c, args))
 }
 
 // aliases maps a command name to the space-separated aliases that users know from other programs.

@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // RelayCommand is the name of the subcommand of rolekey that calls [Relay].
@@ -33,7 +34,7 @@ func runRelay(args []string) error {
 	flags.TextVar(&r.From, "from", r.From, "")
 	flags.BoolVar(&r.ListsHosts, "hosts", false, "")
 	if err := flags.Parse(args); err != nil || flags.NArg() > 0 {
-		return core.UsageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID] [--hosts]\nThe option --on-master runs it over SSH", RelayCommand)
+		return console.UsageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID] [--hosts]\nThe option --on-master runs it over SSH", RelayCommand)
 	}
 	return r.Serve(context.Background(), os.Stdin, os.Stdout)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"rolekey/internal/input/pemfile"
+	"rolekey/tools/console"
 )
 
 // loadKeyPair reads the caller's key and the certificates in r.Cert. The caller's own certificate comes
@@ -76,7 +77,7 @@ func readCertificates(path string) ([]pemfile.Certificate, error) {
 	}
 	certs, err := blocks.ParseCertificates()
 	if errors.Is(err, pemfile.ErrNoCertificate) {
-		return nil, usageErrorf("%s contains %v", path, err)
+		return nil, console.UsageErrorf("%s contains %v", path, err)
 	}
 	return certs, err
 }

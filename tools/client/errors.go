@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"html"
 	"io"
 	"io/fs"
@@ -16,23 +15,16 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
-
-// UsageError reports a mistake by the user. Its text is the complete message to print.
-type UsageError string
-
-// Error implements error.
-func (e UsageError) Error() string { return string(e) }
-
-func usageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
 // workstationHint tells the user how to run a command on a machine that is not a node.
 const workstationHint = "on a workstation, add --via HOST with the name of any node"
 
 // ErrNotRoot is returned if the user may not open a daemon's socket.
-const ErrNotRoot = UsageError("This command must be run as root.\nhint: " + workstationHint)
+const ErrNotRoot = console.UsageError("This command must be run as root.\nhint: " + workstationHint)
 
-const errNotRemote = UsageError("This command works only on a node of the cluster, not over the remote API or with --via.")
+const errNotRemote = console.UsageError("This command works only on a node of the cluster, not over the remote API or with --via.")
 
 // errSilent is the error for a master daemon that does not answer. Its text is the same as in Ganeti.
 var errSilent = cluster.Errorf(cluster.CodeUnavailable,

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/console"
 )
 
 // ElectionLimit is how long a client that is looking for the master waits for one to be elected. Tests
@@ -72,7 +73,7 @@ func (c *Client) mayPrompt() bool {
 // FollowMaster makes a client of the remote API send all requests to the current master.
 func (c *Client) FollowMaster() error {
 	if !c.hasCA {
-		return usageErrorf("--on-master goes on to another server only if your own CA certificate verifies it, not the system's.\n" +
+		return console.UsageErrorf("--on-master goes on to another server only if your own CA certificate verifies it, not the system's.\n" +
 			"hint: keep both certificates that gnt-cluster admin add printed in the file of --cert, or set ca in the profile")
 	}
 	c.follows = true
@@ -86,7 +87,7 @@ func (c *Client) FollowsMaster() bool { return c.follows }
 // master (--on-master or --via).
 func (c *Client) CheckSendable(input []byte) error {
 	if c.follows && recipients.HoldsPrivateKey(input) {
-		return usageErrorf("The input holds a private key, which --on-master and --via do not send; nothing was changed.\n" +
+		return console.UsageErrorf("The input holds a private key, which --on-master and --via do not send; nothing was changed.\n" +
 			"hint: if the cluster is to have this key, log in to the master and run the command there")
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/tools/console"
 )
 
 // CheckPath returns an error if a segment of the RAPI path is empty, "." or "..", or contains an
@@ -28,10 +29,10 @@ func CheckPath(path string) error {
 func explainName(collection, name string) error {
 	switch collection {
 	case "administrators":
-		return usageErrorf("%v", candmap.CheckPersonName(name))
+		return console.UsageErrorf("%v", candmap.CheckPersonName(name))
 	case "nodes":
 		_, err := cluster.ParseName(name)
-		return usageErrorf("%v", err)
+		return console.UsageErrorf("%v", err)
 	}
-	return usageErrorf("name %.80q: want a name without /, other than . and ..", name)
+	return console.UsageErrorf("name %.80q: want a name without /, other than . and ..", name)
 }

@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
 	"rolekey/pki"
+	"rolekey/tools/console"
 )
 
 // Server describes how to reach RAPI from a workstation. It is also the content of a profile,
@@ -47,7 +48,7 @@ var profileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 // ReadProfile reads ~/.config/rolekey/NAME.toml.
 func ReadProfile(name string) (*Server, error) {
 	if !profileName().MatchString(name) {
-		return nil, usageErrorf("profile %.64q: want a name of letters, digits, dots, hyphens and underlines", name)
+		return nil, console.UsageErrorf("profile %.64q: want a name of letters, digits, dots, hyphens and underlines", name)
 	}
 
 	dir, err := os.UserConfigDir()
@@ -73,7 +74,7 @@ func ReadProfile(name string) (*Server, error) {
 	r := profile.Server
 	r.URL = string(profile.URLs)
 	if onlySSH := r.Via != "" && r == (Server{Via: r.Via}); !onlySSH && (r.URL == "" || r.Cert == "" || r.Key == "") {
-		return nil, usageErrorf("profile %s: url, cert and key must be set, or only via", path)
+		return nil, console.UsageErrorf("profile %s: url, cert and key must be set, or only via", path)
 	}
 
 	for _, p := range []*string{&r.Cert, &r.Key, &r.CA} {

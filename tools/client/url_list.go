@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/tools/console"
 )
 
 // urlList is a comma-separated list of URLs of one cluster's remote API. In a profile, it may also be an
@@ -39,11 +40,11 @@ func (l *urlList) UnmarshalTOML(value any) error {
 func (l urlList) parse() (urls []string, _ error) {
 	for text := range strings.SplitSeq(string(l), ",") {
 		if strings.TrimSpace(text) == "" {
-			return nil, usageErrorf("--rapi %.256q: an entry of the list is empty; want https://NAME:5080, with commas only between URLs", string(l))
+			return nil, console.UsageErrorf("--rapi %.256q: an entry of the list is empty; want https://NAME:5080, with commas only between URLs", string(l))
 		}
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "https" || u.Host == "" || (u.Path != "" && u.Path != "/") || u.User != nil {
-			return nil, usageErrorf("--rapi %.256s: want https://NAME:5080", text)
+			return nil, console.UsageErrorf("--rapi %.256s: want https://NAME:5080", text)
 		}
 		if u.Port() == "" {
 			u.Host = net.JoinHostPort(u.Hostname(), fmt.Sprint(cluster.DefaultPorts.RAPI))

@@ -13,13 +13,11 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/buildinfo"
@@ -28,6 +26,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/task"
 	"rolekey/masterd"
+	"rolekey/tools/console"
 	"rolekey/tools/help"
 )
 
@@ -44,9 +43,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	cmd.SetArgs(args)
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(stderr, "masterd:", err)
-		return 1
+		return console.ExitFailed
 	}
-	return 0
+	return console.ExitOK
 }
 
 func command(stdout, stderr io.Writer) *cobra.Command {
@@ -66,7 +65,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 				return err
 			}
 
-			at, err := findRoot(root)
+			at, err := paths.NewLayout(root)
 			if err != nil {
 				return err
 			}
@@ -109,17 +108,6 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 // BuildTree returns the program's command, for generating documentation.
 func BuildTree() *cobra.Command { return command(io.Discard, io.Discard) }
 
-func findRoot(root string) (paths.Layout, error) {
-	if root == "" {
-		return paths.Layout{}, nil
-	}
-	abs, err := filepath.Abs(root)
-	if err != nil {
-		return paths.Layout{}, fmt.Errorf("find root directory: %w", err)
-	}
-	return paths.Layout{Root: abs}, nil
-}
-
 func configure(at paths.Layout) (masterd.Config, error) {
 	cfg, err := masterd.LoadConfig(at)
 	cfg.Credentials = os.Getenv("CREDENTIALS_DIRECTORY") // set by systemd
@@ -139,7 +127,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	}
 	task.StartTicks()
 
-	log := newLog(stderr, cfg.LogLevel)
+	log := monitor.NewLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.MasterdConfig()) {
@@ -189,14 +177,6 @@ func ready(log *zap.Logger) {
 	if err := monitor.NotifyReady(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
-}
-
-// newLog returns a logger that writes one JSON object per line to w.
-func newLog(w io.Writer, level zapcore.Level) *zap.Logger {
-	c := zap.NewProductionEncoderConfig()
-	c.TimeKey = "time"
-	c.EncodeTime = zapcore.RFC3339NanoTimeEncoder
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(c), zapcore.Lock(zapcore.AddSync(w)), level))
 }
 
 // harden prevents core dumps, which would contain keys, and hides the memory from other

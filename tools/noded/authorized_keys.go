@@ -16,6 +16,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 // maxKeyText is the maximum length of the base64-encoded key that sshd passes as an argument. The
@@ -25,7 +26,7 @@ const maxKeyText = 8 << 10
 // retryInterval is the time between two attempts to reach noded.
 const retryInterval = 20 * time.Millisecond
 
-func authorizedKeysCommand(root *string, std streams) *cobra.Command {
+func authorizedKeysCommand(root *string, std console.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:     "authorized-keys USER TYPE KEY",
 		Hidden:  true, // run by sshd as its AuthorizedKeysCommand, not by users
@@ -35,7 +36,7 @@ func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			lines, err := askKeys(cmd.Context(), *root, args[0], args[2])
 			if err == nil {
-				_, err = fmt.Fprint(std.out, lines)
+				_, err = fmt.Fprint(std.Out, lines)
 			}
 			return err
 		},
@@ -51,7 +52,7 @@ func askKeys(ctx context.Context, root, user, key string) (string, error) {
 		return "", fmt.Errorf("read key: %w", err)
 	}
 
-	at, err := layout(root)
+	at, err := paths.NewLayout(root)
 	if err != nil {
 		return "", err
 	}

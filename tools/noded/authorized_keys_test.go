@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 	"rolekey/tests/harness/suite"
+	"rolekey/tools/console"
 )
 
 const someLine = "from=\"192.0.2.1\" ssh-ed25519 AAAA rolekey:x\n"
@@ -73,7 +74,7 @@ func TestAuthorizedKeys(t *testing.T) {
 		t.Errorf("another account: %+v", r)
 	}
 	for _, key := range []string{"?", strings.Repeat("A", maxKeyText+4)} {
-		if r, _ := ask(t, root, "root", "ssh-ed25519", key); r.code != exitFailed || r.out != "" {
+		if r, _ := ask(t, root, "root", "ssh-ed25519", key); r.code != console.ExitFailed || r.out != "" {
 			t.Errorf("%.5s: %+v", key, r)
 		}
 	}
@@ -105,7 +106,7 @@ func TestAuthorizedKeysOfRestartedNoded(t *testing.T) {
 func TestAuthorizedKeysFailsClosed(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	root, path := socket(t)
-	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != exitFailed || r.out != "" || took < rpc.AskRetry {
+	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != console.ExitFailed || r.out != "" || took < rpc.AskRetry {
 		t.Errorf("without noded: %+v after %v", r, took)
 	}
 	l, err := net.Listen("unix", path)
@@ -113,7 +114,7 @@ func TestAuthorizedKeysFailsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != exitFailed || r.out != "" || took < rpc.AskTime {
+	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != console.ExitFailed || r.out != "" || took < rpc.AskTime {
 		t.Errorf("noded hangs: %+v after %v", r, took)
 	}
 }

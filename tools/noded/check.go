@@ -2,7 +2,6 @@ package noded
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +17,7 @@ import (
 	"rolekey/tools/nodereport"
 )
 
-func checkCommand(root *string, std streams) *cobra.Command {
+func checkCommand(root *string, std console.Streams) *cobra.Command {
 	var req rpc.CheckRequest
 	var asJSON bool
 
@@ -36,12 +35,9 @@ func checkCommand(root *string, std streams) *cobra.Command {
 			}
 
 			if asJSON {
-				enc := json.NewEncoder(std.out)
-				enc.SetIndent("", "  ")
-				enc.SetEscapeHTML(false)
-				err = errors.Join(err, enc.Encode(reply))
+				err = errors.Join(err, console.WriteJSON(std.Out, reply))
 			} else if err == nil {
-				printCheck(std.out, reply)
+				printCheck(std.Out, reply)
 			}
 
 			if err != nil || reply.OK {

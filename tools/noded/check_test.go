@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 // serveSocket plays a noded that knows the calls of mux.
@@ -33,12 +34,12 @@ func serveSocket(t *testing.T, mux *http.ServeMux) (root string) {
 // TestCheckWithoutAnswer: a daemon that is absent or lacks the call is no success, also in JSON.
 func TestCheckWithoutAnswer(t *testing.T) {
 	for root, want := range map[string]string{t.TempDir(): "noded does not run", serveSocket(t, http.NewServeMux()): "status 404"} {
-		if r := runWith(t, "", "check", "--root", root); r.code != exitFailed || r.out != "" || !strings.Contains(r.err, want) {
+		if r := runWith(t, "", "check", "--root", root); r.code != console.ExitFailed || r.out != "" || !strings.Contains(r.err, want) {
 			t.Errorf("%s: %+v", want, r)
 		}
 		var reply rpc.CheckReply
 		r := runWith(t, "", "check", "--json", "--root", root)
-		if err := json.Unmarshal([]byte(r.out), &reply); err != nil || r.code != exitFailed || reply.OK || len(reply.Unchecked) != 1 || !strings.Contains(reply.Unchecked[0].Reason, want) {
+		if err := json.Unmarshal([]byte(r.out), &reply); err != nil || r.code != console.ExitFailed || reply.OK || len(reply.Unchecked) != 1 || !strings.Contains(reply.Unchecked[0].Reason, want) {
 			t.Errorf("%s: %+v", want, r)
 		}
 	}
@@ -55,7 +56,7 @@ func TestCheckPrintsTextOnly(t *testing.T) {
 		}, nil
 	})
 	r := runWith(t, "", "check", "--root", serveSocket(t, mux))
-	if r.code != exitFailed || strings.Count(r.out, "\n") != 5 || strings.Contains(r.out, "\x1b") || !strings.HasSuffix(r.out, "  Remedy:\n    true\nUNKNOWN: check sshd: not checked: silent\n") {
+	if r.code != console.ExitFailed || strings.Count(r.out, "\n") != 5 || strings.Contains(r.out, "\x1b") || !strings.HasSuffix(r.out, "  Remedy:\n    true\nUNKNOWN: check sshd: not checked: silent\n") {
 		t.Errorf("%+v", r)
 	}
 }

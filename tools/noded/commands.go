@@ -17,6 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/pending"
 	"rolekey/internal/report/remaining"
@@ -34,7 +35,7 @@ const maxToken = 64 << 10
 
 // daemon returns a client of the noded on this machine.
 func daemon(root string) (*rpc.LocalClient, error) {
-	at, err := layout(root)
+	at, err := paths.NewLayout(root)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func call(ctx context.Context, root, verb, path string, req, resp any) error {
 	return err
 }
 
-func joinCommand(root *string, std streams) *cobra.Command {
+func joinCommand(root *string, std console.Streams) *cobra.Command {
 	var tokenFile, node string
 	var addresses []string
 	var asJSON bool
@@ -73,9 +74,9 @@ func joinCommand(root *string, std streams) *cobra.Command {
   noded join -    # then paste the token that gnt-node add printed`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in := std.in
+			in := std.In
 			if tokenFile == "" && len(args) == 1 && atTerminal(in) {
-				fmt.Fprintln(std.err, "Paste the join token, then press Enter. If nothing happens, press Ctrl-D to see why.")
+				fmt.Fprintln(std.Err, "Paste the join token, then press Enter. If nothing happens, press Ctrl-D to see why.")
 				in = &pasteReader{terminal: in}
 			}
 
@@ -97,8 +98,8 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				return err
 			}
 
-			if console.IsTerminal(std.err) {
-				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
+			if console.IsTerminal(std.Err) {
+				fmt.Fprintln(std.Err, "Joining the cluster; that takes a few seconds.")
 			}
 
 			// Ignore the error here; the calls below report it if it persists.
@@ -111,9 +112,9 @@ func joinCommand(root *string, std streams) *cobra.Command {
 			if err := printJoined(cmd.Context(), *root, reply, asJSON, std); err != nil {
 				return err
 			}
-			warnOfReplaced(std.err, reply)
-			printMissingGrants(std.err, reply.Lacks)
-			warnAfterJoin(cmd.Context(), *root, before, std.err)
+			warnOfReplaced(std.Err, reply)
+			printMissingGrants(std.Err, reply.Lacks)
+			warnAfterJoin(cmd.Context(), *root, before, std.Err)
 			return explainUnreached(reply)
 		},
 	}
@@ -127,19 +128,19 @@ func joinCommand(root *string, std streams) *cobra.Command {
 
 // printJoined prints which cluster the node has joined. It shows the cluster's name on a terminal, and
 // its UUID otherwise.
-func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool, std streams) error {
+func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool, std console.Streams) error {
 	var s rpc.LocalStatusReply
 	switch {
 	case asJSON:
-		return printJSON(std.out, r)
-	case !console.IsTerminal(std.out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
-		fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", r.Name, r.Cluster, r.Version)
+		return printJSON(std.Out, r)
+	case !console.IsTerminal(std.Out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
+		fmt.Fprintf(std.Out, "%s is now a node of cluster %s (map version %s)\n", r.Name, r.Cluster, r.Version)
 	default:
-		fmt.Fprintf(std.out, "%s is now a node of cluster %s.\n", r.Name, s.ClusterName)
+		fmt.Fprintf(std.Out, "%s is now a node of cluster %s.\n", r.Name, s.ClusterName)
 	}
 
-	if console.IsTerminal(std.err) && !r.Unreached.IsValid() {
-		fmt.Fprintf(std.err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
+	if console.IsTerminal(std.Err) && !r.Unreached.IsValid() {
+		fmt.Fprintf(std.Err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
 	}
 	return nil
 }
@@ -231,7 +232,7 @@ func parseAddresses(texts []string) ([]netip.Addr, error) {
 	return list, nil
 }
 
-func leaveCommand(root *string, std streams) *cobra.Command {
+func leaveCommand(root *string, std console.Streams) *cobra.Command {
 	var yes, certain, deleteKeys, asJSON bool
 	cmd := &cobra.Command{
 		Use:     "leave --yes",
@@ -246,7 +247,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
-				fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.ForecastLeave(preview, deleteKeys)))
+				fmt.Fprint(std.Err, console.AdaptProse(std.Err, nodereport.ForecastLeave(preview, deleteKeys)))
 			}
 			return err
 		},
@@ -273,7 +274,7 @@ type leaveReport struct {
 
 // leaveCluster tells the local noded to leave its cluster, and prints the result. If a safety check
 // refuses that, the error wraps errDeclined.
-func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON bool, std streams) error {
+func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON bool, std console.Streams) error {
 	if !req.Certain {
 		if err := checkGanetiLeave(ctx, root); err != nil {
 			return fmt.Errorf("%w: %w", errDeclined, err)
@@ -295,19 +296,19 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	}
 
 	if asJSON {
-		err = printJSON(std.out, leaveReport{true, left, dismiss})
+		err = printJSON(std.Out, leaveReport{true, left, dismiss})
 	} else {
-		fmt.Fprintln(std.out, "This machine has left its cluster.")
+		fmt.Fprintln(std.Out, "This machine has left its cluster.")
 	}
-	fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.FormatLeaveWarning(left)))
+	fmt.Fprint(std.Err, console.AdaptProse(std.Err, nodereport.FormatLeaveWarning(left)))
 	if dismiss != "" && !asJSON {
-		fmt.Fprint(std.err, console.AdaptProse(std.err, nodereport.AdviseDismissal(left, dismiss)))
+		fmt.Fprint(std.Err, console.AdaptProse(std.Err, nodereport.AdviseDismissal(left, dismiss)))
 	}
 
 	return errors.Join(err, uninstallGaneti(ctx, root))
 }
 
-func statusCommand(root *string, std streams) *cobra.Command {
+func statusCommand(root *string, std console.Streams) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -325,10 +326,10 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			}
 
 			if asJSON {
-				return printJSON(std.out, s)
+				return printJSON(std.Out, s)
 			}
 
-			printStatus(std.out, s)
+			printStatus(std.Out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
 					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; " +

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 	"rolekey/tools/console/termtest"
 )
 
@@ -48,7 +49,9 @@ func TestJoinReportsItsResult(t *testing.T) {
 	if r := runWith(t, "token", append(args, "--json")...); r.code != 0 || json.Unmarshal([]byte(r.out), &reply) != nil || reply.Name != "node2.test" {
 		t.Errorf("--json: %+v", r)
 	}
-	shown := termtest.Capture(t, func(tty *os.File) { run(t.Context(), args, streams{strings.NewReader("token"), tty, tty}) })
+	shown := termtest.Capture(t, func(tty *os.File) {
+		run(t.Context(), args, console.Streams{In: strings.NewReader("token"), Out: tty, Err: tty})
+	})
 	if !strings.Contains(shown, "node of cluster lab.test.") || !strings.Contains(shown, "on node1.test:  gnt-node info node2.test") {
 		t.Errorf("on a terminal:\n%s", shown)
 	}
@@ -59,7 +62,7 @@ func TestLeaveWithYes(t *testing.T) {
 	if r := runWith(t, "", "leave", "-y", "--json", "--root", serveMember(t, false)); r.code != 0 || json.Unmarshal([]byte(r.out), &report) != nil || !report.Left {
 		t.Errorf("a regular node: %+v", r)
 	}
-	if r := runWith(t, "", "leave", "-y", "--json", "--root", serveMember(t, true)); r.code != exitDeclined || r.out != "" {
+	if r := runWith(t, "", "leave", "-y", "--json", "--root", serveMember(t, true)); r.code != console.ExitDeclined || r.out != "" {
 		t.Errorf("a candidate: %+v", r)
 	}
 }

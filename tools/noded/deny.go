@@ -22,7 +22,7 @@ import (
 // on this node.
 var errIncomplete = errors.New("not completely in force")
 
-func denyCommand(root *string, std streams) *cobra.Command {
+func denyCommand(root *string, std console.Streams) *cobra.Command {
 	var req rpc.DenyRequest
 	var asJSON bool
 
@@ -64,28 +64,28 @@ func denyCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSON bool) error {
+func printDenyReply(std console.Streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSON bool) error {
 	switch {
 	case asJSON:
-		if err := printJSON(std.out, reply); err != nil {
+		if err := printJSON(std.Out, reply); err != nil {
 			return err
 		}
 	case req.Name == "":
-		printDenials(std.out, "", reply.Denied)
+		printDenials(std.Out, "", reply.Denied)
 	case req.Undo && len(reply.Problems) > 0:
-		fmt.Fprintf(std.out, "The denial of %s has ended, but the keys may not work on this node yet.\n", req.Name)
+		fmt.Fprintf(std.Out, "The denial of %s has ended, but the keys may not work on this node yet.\n", req.Name)
 	case req.Undo:
-		fmt.Fprintf(std.out, "%s is not denied on this node any more. The person can log in again, unless this node has received their removal.\n", req.Name)
+		fmt.Fprintf(std.Out, "%s is not denied on this node any more. The person can log in again, unless this node has received their removal.\n", req.Name)
 	default:
-		fmt.Fprintf(std.out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
+		fmt.Fprintf(std.Out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
 	}
 
 	if req.Name != "" && !req.Undo {
-		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, "+
+		fmt.Fprintf(std.Err, "warning: this does not cover other nodes, the remote API, "+
 			"or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
 	}
 
-	printProblems(std.err, reply.Findings, reply.Problems...)
+	printProblems(std.Err, reply.Findings, reply.Problems...)
 	if len(reply.Problems) > 0 {
 		return fmt.Errorf("deny: %w", errIncomplete)
 	}

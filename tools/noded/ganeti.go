@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
+	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/tools/ganeti/host"
 )
@@ -14,7 +15,7 @@ import (
 // checkGanetiLeave returns an error if leaving the cluster would break Ganeti's SSH access to this
 // node, because that access depends on Rolekey's keys.
 func checkGanetiLeave(ctx context.Context, root string) error {
-	at, err := layout(root)
+	at, err := paths.NewLayout(root)
 	if err != nil {
 		return nil // the later call to noded reports the same error
 	}
@@ -36,7 +37,7 @@ func checkGanetiLeave(ctx context.Context, root string) error {
 // uninstallGaneti removes the Ganeti hooks, the sync timer and the pinned host keys that Rolekey has
 // installed on this machine. Nothing would keep them up to date after the node has left the cluster.
 func uninstallGaneti(ctx context.Context, root string) error {
-	at, err := layout(root)
+	at, err := paths.NewLayout(root)
 	if local := host.NewLocal(at); err == nil && local.ReadInstalled() != "" {
 		err = local.Uninstall(ctx)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/tools/console"
 )
 
 func makeAdoptedNode(t *testing.T, root, mode string) {
@@ -35,12 +37,12 @@ func TestLeaveBesideGaneti(t *testing.T) {
 		}
 	}
 	makeAdoptedNode(t, root, "people-only")
-	expect("--yes", exitFailed, "noded does not run")
+	expect("--yes", console.ExitFailed, "noded does not run")
 	makeAdoptedNode(t, root, "full")
-	expect("--yes", exitDeclined, "rolekey ganeti release")
-	expect("--yes-do-it", exitFailed, "noded does not run")
+	expect("--yes", console.ExitDeclined, "rolekey ganeti release")
+	expect("--yes-do-it", console.ExitFailed, "noded does not run")
 	if err := os.RemoveAll(filepath.Join(root, "var/lib/ganeti")); err != nil {
 		t.Fatal(err)
 	}
-	expect("--yes", exitFailed, "noded does not run")
+	expect("--yes", console.ExitFailed, "noded does not run")
 }

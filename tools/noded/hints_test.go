@@ -5,6 +5,7 @@ import (
 
 	"rolekey/tests/harness/hints"
 	"rolekey/tests/harness/suite"
+	"rolekey/tools/console"
 )
 
 // TestHintedCommandsExist: every noded command in a hint or in the documentation exists, and
@@ -21,7 +22,7 @@ func TestHintedCommandsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range append(texts, pages...) {
-		for _, wrong := range hints.Check(rootCommand(streams{}), text.Text) {
+		for _, wrong := range hints.Check(rootCommand(console.Streams{}), text.Text) {
 			t.Errorf("%s: %s", text.Where, wrong)
 		}
 	}

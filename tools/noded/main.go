@@ -25,7 +25,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
@@ -41,14 +40,6 @@ import (
 	"rolekey/tools/help"
 )
 
-// Exit codes.
-const (
-	exitFailed     = 1
-	exitIncomplete = 3
-	exitNoCluster  = 5
-	exitDeclined   = 13
-)
-
 // errDeclined is the error of a dangerous command that the user did not confirm.
 var errDeclined = errors.New("not confirmed")
 
@@ -57,20 +48,11 @@ var errDeclined = errors.New("not confirmed")
 func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	return run(ctx, args, streams{
-		console.NewKeyboard(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
-		&safetext.Writer{Out: os.Stderr, Edit: names},
-	})
-}
-
-// streams are the program's standard files.
-type streams struct {
-	in       io.Reader
-	out, err io.Writer
+	return run(ctx, args, console.OpenStreams(ctx, names))
 }
 
 // run executes one command line and returns the exit code.
-func run(ctx context.Context, args []string, std streams) int {
+func run(ctx context.Context, args []string, std console.Streams) int {
 	cmd := rootCommand(std)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if c.HasParent() {
@@ -82,40 +64,40 @@ func run(ctx context.Context, args []string, std streams) int {
 	}
 
 	cmd.SetArgs(args)
-	cmd.SetIn(std.in)
-	cmd.SetOut(std.out)
-	cmd.SetErr(std.err)
+	cmd.SetIn(std.In)
+	cmd.SetOut(std.Out)
+	cmd.SetErr(std.Err)
 
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
-		err = safetext.Lost(std.out)
+		err = safetext.Lost(std.Out)
 	}
 	if err == nil {
-		return 0
+		return console.ExitOK
 	}
 
 	if errors.Is(err, errNotAccepted) {
-		return exitFailed
+		return console.ExitFailed
 	}
 
-	fmt.Fprintln(std.err, "noded:", safetext.Block(err.Error(), "  "))
+	fmt.Fprintln(std.Err, "noded:", safetext.Block(err.Error(), "  "))
 	if hint := cluster.HintOf(err); hint != "" {
-		fmt.Fprintln(std.err, "hint:", safetext.Line(hint))
+		fmt.Fprintln(std.Err, "hint:", safetext.Line(hint))
 	}
 
 	switch {
 	case errors.Is(err, errIncomplete), errors.Is(err, errUnreached):
-		return exitIncomplete
+		return console.ExitPending
 	case errors.Is(err, errDeclined):
-		return exitDeclined
+		return console.ExitDeclined
 	case cluster.CodeOf(err) == cluster.CodeNoMap:
-		return exitNoCluster
+		return console.ExitNoCluster
 	default:
-		return exitFailed
+		return console.ExitFailed
 	}
 }
 
-func rootCommand(std streams) *cobra.Command {
+func rootCommand(std console.Streams) *cobra.Command {
 	var root string
 	var check, version bool
 
@@ -133,11 +115,11 @@ func rootCommand(std streams) *cobra.Command {
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version {
-				_, err := fmt.Fprintln(std.out, "noded", buildinfo.Version())
+				_, err := fmt.Fprintln(std.Out, "noded", buildinfo.Version())
 				return err
 			}
 
-			at, err := layout(root)
+			at, err := paths.NewLayout(root)
 			if err != nil {
 				return err
 			}
@@ -148,12 +130,12 @@ func rootCommand(std streams) *cobra.Command {
 
 			if check {
 				for _, warning := range strictoml.ListWarnings(at.NodedConfig()) {
-					fmt.Fprintln(std.err, "warning:", warning)
+					fmt.Fprintln(std.Err, "warning:", warning)
 				}
 				return nil
 			}
 
-			return serve(cmd.Context(), cfg, std.err)
+			return serve(cmd.Context(), cfg, std.Err)
 		},
 	}
 
@@ -172,18 +154,7 @@ func rootCommand(std streams) *cobra.Command {
 }
 
 // BuildTree returns the program's commands, for generating documentation. They cannot be run.
-func BuildTree() *cobra.Command { return rootCommand(streams{}) }
-
-func layout(root string) (paths.Layout, error) {
-	if root == "" {
-		return paths.Layout{}, nil
-	}
-	abs, err := filepath.Abs(root)
-	if err != nil {
-		return paths.Layout{}, fmt.Errorf("root %q: %w", root, err)
-	}
-	return paths.Layout{Root: abs}, nil
-}
+func BuildTree() *cobra.Command { return rootCommand(console.Streams{}) }
 
 // serve runs the daemon until ctx ends.
 func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
@@ -205,7 +176,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	}
 	task.StartTicks()
 
-	cfg.Log = newLogger(log, cfg.LogLevel)
+	cfg.Log = monitor.NewLog(log, cfg.LogLevel).Named("noded")
 	cfg.Program = ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.NodedConfig()) {
@@ -261,13 +232,4 @@ func reload(ctx context.Context, d *noded.Daemon) error {
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// newLogger returns a logger that writes one JSON object per line.
-func newLogger(to io.Writer, level zapcore.Level) *zap.Logger {
-	enc := zap.NewProductionEncoderConfig()
-	enc.TimeKey = "time"
-	enc.EncodeTime = zapcore.RFC3339NanoTimeEncoder
-	core := zapcore.NewCore(zapcore.NewJSONEncoder(enc), zapcore.Lock(zapcore.AddSync(to)), level)
-	return zap.New(core).Named("noded")
 }

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/noded"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 type result struct {
@@ -23,7 +24,7 @@ type result struct {
 func runWith(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
 	var out, err bytes.Buffer
-	code := run(t.Context(), args, streams{strings.NewReader(stdin), &out, &err})
+	code := run(t.Context(), args, console.Streams{In: strings.NewReader(stdin), Out: &out, Err: &err})
 	return result{code, out.String(), err.String()}
 }
 
@@ -52,7 +53,7 @@ func TestWithoutDaemon(t *testing.T) {
 	root := t.TempDir()
 	for _, args := range [][]string{{"status"}, {"leave", "--yes"}, {"join", "-"}, {"trust", someHash, "--yes"}} {
 		r := runWith(t, "x", append(args, "--root", root)...)
-		if r.code != exitFailed || !strings.Contains(r.err, "noded does not run on this machine") || !strings.Contains(r.err, "hint: start it") {
+		if r.code != console.ExitFailed || !strings.Contains(r.err, "noded does not run on this machine") || !strings.Contains(r.err, "hint: start it") {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}
@@ -60,17 +61,17 @@ func TestWithoutDaemon(t *testing.T) {
 
 func TestWithoutCluster(t *testing.T) {
 	root := startDaemon(t)
-	if r := runWith(t, "", "status", "--root", root); r.code != exitNoCluster || !strings.Contains(r.out, "state:    none") || !strings.Contains(r.err, "hint:") {
+	if r := runWith(t, "", "status", "--root", root); r.code != console.ExitNoCluster || !strings.Contains(r.out, "state:    none") || !strings.Contains(r.err, "hint:") {
 		t.Errorf("status: %+v", r)
 	}
 	var s rpc.LocalStatusReply
 	if r := runWith(t, "", "status", "--json", "--root", root); r.code != 0 || json.Unmarshal([]byte(r.out), &s) != nil || s.State != "none" {
 		t.Errorf("status --json: %+v", r)
 	}
-	if r := runWith(t, "", "leave", "--root", root); r.code != exitDeclined {
+	if r := runWith(t, "", "leave", "--root", root); r.code != console.ExitDeclined {
 		t.Errorf("leave: %+v", r)
 	}
-	if r := runWith(t, "", "leave", "--yes", "--root", root); r.code != exitNoCluster {
+	if r := runWith(t, "", "leave", "--yes", "--root", root); r.code != console.ExitNoCluster {
 		t.Errorf("leave --yes: %+v", r)
 	}
 }
@@ -96,7 +97,7 @@ func TestTokens(t *testing.T) {
 		"no address": {[]string{"join", "-", "--address", "node1"}, "want an IP address"},
 	} {
 		r := runWith(t, token, append(c.args, "--root", root)...)
-		if r.code != exitFailed || !strings.Contains(r.err, c.want) {
+		if r.code != console.ExitFailed || !strings.Contains(r.err, c.want) {
 			t.Errorf("%s: %+v, want %q", name, r, c.want)
 		}
 		if strings.Contains(r.out+r.err, token[4:]) {
@@ -118,7 +119,7 @@ func TestCheckConfig(t *testing.T) {
 	}
 	for _, args := range [][]string{{"--check-config"}, {}} {
 		r := runWith(t, "", append(args, "--root", at.Root)...)
-		if r.code != exitFailed || !strings.Contains(r.err, at.NodedConfig()+`:2: unknown key "adress"`) {
+		if r.code != console.ExitFailed || !strings.Contains(r.err, at.NodedConfig()+`:2: unknown key "adress"`) {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}
@@ -133,7 +134,7 @@ func TestHelpAndVersion(t *testing.T) {
 	if r := runWith(t, "", "--version"); r.code != 0 || !strings.HasPrefix(r.out, "noded ") {
 		t.Errorf("version: %+v", r)
 	}
-	if r := runWith(t, "", "jion"); r.code != exitFailed || r.err == "" {
+	if r := runWith(t, "", "jion"); r.code != console.ExitFailed || r.err == "" {
 		t.Errorf("unknown command: %+v", r)
 	}
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
-func peersCommand(root *string, std streams) *cobra.Command {
+func peersCommand(root *string, std console.Streams) *cobra.Command {
 	var reset bool
 	cmd := &cobra.Command{
 		Use:   "peers [NODE=ADDRESS[,ADDRESS]...]",
@@ -35,7 +36,7 @@ func peersCommand(root *string, std streams) *cobra.Command {
 				req.Peers = append(req.Peers, rpc.PeerHint{Node: node, Addresses: addrs})
 			}
 
-			return peers(cmd.Context(), *root, req, std.out)
+			return peers(cmd.Context(), *root, req, std.Out)
 		},
 	}
 

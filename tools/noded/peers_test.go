@@ -3,6 +3,8 @@ package noded
 import (
 	"strings"
 	"testing"
+
+	"rolekey/tools/console"
 )
 
 func TestPeers(t *testing.T) {
@@ -12,10 +14,10 @@ func TestPeers(t *testing.T) {
 		code int
 		want string
 	}{
-		"in no cluster": {[]string{"node2.example.com=192.0.2.12,2001:db8::12"}, exitNoCluster, "in no cluster"},
-		"list":          {nil, exitNoCluster, "in no cluster"},
-		"no address":    {[]string{"node2.example.com"}, exitFailed, "want NODE=ADDRESS"},
-		"a name":        {[]string{"node2.example.com=node2"}, exitFailed, "peers: "},
+		"in no cluster": {[]string{"node2.example.com=192.0.2.12,2001:db8::12"}, console.ExitNoCluster, "in no cluster"},
+		"list":          {nil, console.ExitNoCluster, "in no cluster"},
+		"no address":    {[]string{"node2.example.com"}, console.ExitFailed, "want NODE=ADDRESS"},
+		"a name":        {[]string{"node2.example.com=node2"}, console.ExitFailed, "peers: "},
 	} {
 		r := runWith(t, "", append(append([]string{"peers"}, c.args...), "--root", root)...)
 		if r.code != c.code || !strings.Contains(r.err, c.want) || r.out != "" {

@@ -10,13 +10,14 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 // errNotAccepted makes "noded probe" exit with a failure code. It is not printed, because the command's
 // output already gives the reason.
 var errNotAccepted = errors.New("the call was not accepted")
 
-func probeCommand(root *string, std streams) *cobra.Command {
+func probeCommand(root *string, std console.Streams) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:               "probe NODE",
@@ -31,7 +32,7 @@ func probeCommand(root *string, std streams) *cobra.Command {
 				return fmt.Errorf("probe: %w", err)
 			}
 
-			if err := printProbe(std.out, result, asJSON); err != nil {
+			if err := printProbe(std.Out, result, asJSON); err != nil {
 				return err
 			}
 			if result.Outcome != rpc.ProbeAccepted {

@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 func TestProbeReportsOutcome(t *testing.T) {
@@ -20,8 +21,8 @@ func TestProbeReportsOutcome(t *testing.T) {
 		line string
 	}{
 		"accepted":  {nil, 0, "n2 accepted the call"},
-		"refused":   {&cluster.Error{Code: cluster.CodeNoMap, Message: "why", RequestID: "1"}, exitFailed, "n2 refused the call: why (no_map)"},
-		"no_answer": {&cluster.Error{Code: cluster.CodeUnavailable, Message: "why"}, exitFailed, "No answer from n2: why"},
+		"refused":   {&cluster.Error{Code: cluster.CodeNoMap, Message: "why", RequestID: "1"}, console.ExitFailed, "n2 refused the call: why (no_map)"},
+		"no_answer": {&cluster.Error{Code: cluster.CodeUnavailable, Message: "why"}, console.ExitFailed, "No answer from n2: why"},
 	}
 
 	at := paths.Layout{Root: t.TempDir()}
@@ -53,9 +54,9 @@ func TestProbeWithoutCall(t *testing.T) {
 		root string
 		code int
 	}{
-		"in no cluster":      {startDaemon(t), exitNoCluster},
-		"status 404":         {serveMember(t, false), exitFailed},
-		"noded does not run": {t.TempDir(), exitFailed},
+		"in no cluster":      {startDaemon(t), console.ExitNoCluster},
+		"status 404":         {serveMember(t, false), console.ExitFailed},
+		"noded does not run": {t.TempDir(), console.ExitFailed},
 	} {
 		if got := runWith(t, "", "probe", "n2", "--json", "--root", c.root); got.code != c.code || got.out != "" || !strings.Contains(got.err, want) {
 			t.Errorf("got %+v, want %d and %q", got, c.code, want)

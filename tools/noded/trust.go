@@ -1,21 +1,20 @@
 package noded
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
-func trustCommand(root *string, std streams) *cobra.Command {
+func trustCommand(root *string, std console.Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:     "trust HASH [--yes]",
@@ -30,7 +29,7 @@ func trustCommand(root *string, std streams) *cobra.Command {
 			if !yes && !confirmHash(std, hash) {
 				return fmt.Errorf("trust: %w; give --yes", errDeclined)
 			}
-			return trust(cmd.Context(), *root, hash, std.out)
+			return trust(cmd.Context(), *root, hash, std.Out)
 		},
 	}
 
@@ -40,17 +39,10 @@ func trustCommand(root *string, std streams) *cobra.Command {
 
 // confirmHash asks the user to confirm that hash is the hash of the master's candidate map, and reports
 // whether the answer is yes. No answer means no.
-func confirmHash(std streams, hash cluster.Digest) bool {
-	fmt.Fprintf(std.err, "This node will obey the master and the candidates in map %s.\nDoes gnt-cluster map on the master show this hash? [y/N] ", hash)
-	answer, err := bufio.NewReader(io.LimitReader(std.in, 16)).ReadString('\n')
-	if err != nil && err != io.EOF {
-		return false
-	}
-	switch strings.ToLower(strings.TrimSpace(answer)) {
-	case "y", "yes":
-		return true
-	}
-	return false
+func confirmHash(std console.Streams, hash cluster.Digest) bool {
+	fmt.Fprintf(std.Err, "This node will obey the master and the candidates in map %s.\nDoes gnt-cluster map on the master show this hash? [y/N] ", hash)
+	answer, _ := console.ReadAnswer(std.In)
+	return console.IsYes(answer)
 }
 
 func trust(ctx context.Context, root string, hash cluster.Digest, out io.Writer) error {

@@ -1,7 +1,6 @@
 package noded
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"os"
@@ -16,7 +15,7 @@ import (
 // compares the token's node name with the parameter given, the value of --node-name. Without that
 // option, it uses the machine's host name. If the host name differs, a user at a terminal can confirm
 // the join anyway.
-func checkTokenNode(token, given string, std streams) error {
+func checkTokenNode(token, given string, std console.Streams) error {
 	parsed, err := pki.ParseToken(token)
 	if err != nil {
 		return nil // the daemon will report that the token is invalid
@@ -33,10 +32,9 @@ func checkTokenNode(token, given string, std streams) error {
 	}
 
 	reason := fmt.Sprintf("this machine is called %s, but the join token is for the node %s", host, name)
-	if atTerminal(std.in) {
-		fmt.Fprintf(std.err, "Note: %s.\nMake this machine that node? [y/N] ", reason)
-		answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer means no
-		if strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
+	if atTerminal(std.In) {
+		fmt.Fprintf(std.Err, "Note: %s.\nMake this machine that node? [y/N] ", reason)
+		if answer, _ := console.ReadAnswer(std.In); strings.HasPrefix(answer, "y") {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/pki"
+	"rolekey/tools/console"
 )
 
 func tokenFor(t *testing.T, name cluster.Name) string {
@@ -41,7 +42,7 @@ func TestStringOfAnotherMachine(t *testing.T) {
 		{other, "node_3", "character '_' is not allowed"},
 		{label(host) + ".example.com", "", ""},
 	} {
-		err := checkTokenNode(tokenFor(t, cluster.Name(strings.ToLower(c.of))), c.given, streams{in: strings.NewReader("y\n"), err: io.Discard})
+		err := checkTokenNode(tokenFor(t, cluster.Name(strings.ToLower(c.of))), c.given, console.Streams{In: strings.NewReader("y\n"), Err: io.Discard})
 		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
+	"rolekey/tools/console"
 )
 
 const someHash = "5feceb66ffc86f38d952786c6d696c79c2dbc239dd4e91b46729d73a27fb57e9"
@@ -19,14 +20,14 @@ func TestTrust(t *testing.T) {
 		code  int
 		want  string
 	}{
-		"in no cluster": {"", []string{someHash, "--yes"}, exitNoCluster, "in no cluster"},
-		"confirmed":     {"y\n", []string{someHash}, exitNoCluster, "show this hash?"},
-		"declined":      {"n\n", []string{someHash}, exitDeclined, "show this hash?"},
-		"no answer":     {"", []string{someHash}, exitDeclined, "give --yes"},
-		"-y":            {"", []string{someHash, "-y"}, exitDeclined, "show this hash?"},
-		"other answer":  {"yonder\n", []string{someHash}, exitDeclined, "give --yes"},
-		"short hash":    {"", []string{someHash[:12], "--yes"}, exitFailed, "digest"},
-		"no hash":       {"", []string{"--yes"}, exitFailed, "an argument is missing\n  usage: noded trust HASH"},
+		"in no cluster": {"", []string{someHash, "--yes"}, console.ExitNoCluster, "in no cluster"},
+		"confirmed":     {"y\n", []string{someHash}, console.ExitNoCluster, "show this hash?"},
+		"declined":      {"n\n", []string{someHash}, console.ExitDeclined, "show this hash?"},
+		"no answer":     {"", []string{someHash}, console.ExitDeclined, "give --yes"},
+		"-y":            {"", []string{someHash, "-y"}, console.ExitDeclined, "show this hash?"},
+		"other answer":  {"yonder\n", []string{someHash}, console.ExitDeclined, "give --yes"},
+		"short hash":    {"", []string{someHash[:12], "--yes"}, console.ExitFailed, "digest"},
+		"no hash":       {"", []string{"--yes"}, console.ExitFailed, "an argument is missing\n  usage: noded trust HASH"},
 	} {
 		r := runWith(t, c.stdin, append(append([]string{"trust"}, c.args...), "--root", root)...)
 		if r.code != c.code || !strings.Contains(r.err, c.want) || r.out != "" {

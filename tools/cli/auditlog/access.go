@@ -37,7 +37,7 @@ func newAccessCommand(a *core.App) *cobra.Command {
 func showAccess(ctx context.Context, a *core.App, date string, nodes []string) error {
 	day, err := time.Parse(time.DateOnly, date)
 	if err != nil {
-		return core.UsageErrorf("Give the day with --on DATE, such as --on %s", a.Now().UTC().Format(time.DateOnly))
+		return console.UsageErrorf("Give the day with --on DATE, such as --on %s", a.Now().UTC().Format(time.DateOnly))
 	}
 
 	var answer wire.AuditAccess

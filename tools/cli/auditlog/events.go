@@ -129,7 +129,7 @@ func (c *eventsCommand) run(ctx context.Context) error {
 func (c *eventsCommand) buildQuery(p period) (auditsearch.Query, error) {
 	q := auditsearch.Query{Since: p.since.time, Until: p.until.time, Person: c.person, RequestID: c.request, Limit: c.limit}
 	if c.limit < 1 || c.limit > auditsearch.MaxLimit {
-		return q, core.UsageErrorf("--limit %d: want a number from 1 to %d", c.limit, auditsearch.MaxLimit)
+		return q, console.UsageErrorf("--limit %d: want a number from 1 to %d", c.limit, auditsearch.MaxLimit)
 	}
 
 	for _, name := range c.events {
@@ -161,7 +161,7 @@ func (c *eventsCommand) buildParameters(p period) url.Values {
 // it is by far the widest.
 func (c *eventsCommand) selectColumns() ([]console.Column[event], error) {
 	if c.app.AsJSON && c.table.IsCustom() {
-		return nil, core.UsageErrorf("--json prints the whole events, so it does not work with -o, --no-headers or --separator")
+		return nil, console.UsageErrorf("--json prints the whole events, so it does not work with -o, --no-headers or --separator")
 	}
 
 	columns, err := c.table.SelectColumns(false)
@@ -218,6 +218,6 @@ func parseAct(name string) (audit.Act, error) {
 	if len(similar) == 0 {
 		similar = console.FindNearest(name, core.ToStrings(listActs()))
 	}
-	return "", core.UsageErrorf("--event %.40q: there is no such event%s\nhint: -o +event shows the name of each event in the table",
+	return "", console.UsageErrorf("--event %.40q: there is no such event%s\nhint: -o +event shows the name of each event in the table",
 		name, console.FormatQuestion(similar))
 }

@@ -16,6 +16,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // machine is the machine on which the command runs. The command reads its logs directly if the master
@@ -94,7 +95,7 @@ func (m machine) searchEvents(ctx context.Context, q auditsearch.Query) (wire.Au
 // listAccess says who could log in to this machine on the day in UTC that begins at the given time.
 func (m machine) listAccess(ctx context.Context, day, now time.Time) (wire.AuditAccess, error) {
 	if day.After(now) {
-		return wire.AuditAccess{}, core.UsageErrorf("--on %s: the day has not begun in UTC", day.Format(time.DateOnly))
+		return wire.AuditAccess{}, console.UsageErrorf("--on %s: the day has not begun in UTC", day.Format(time.DateOnly))
 	}
 	access, err := auditsearch.ListAccess(ctx, m.noded, day)
 	if err != nil {

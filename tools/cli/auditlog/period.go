@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/tools/cli/core"
 	"rolekey/tools/console"
 )
 
@@ -60,7 +59,7 @@ func parsePeriod(since, until string, now time.Time) (p period, err error) {
 	}
 
 	if !p.since.time.Before(p.until.time) {
-		return p, core.UsageErrorf("The period %s is empty: --since must be earlier than --until, whose default is now", p)
+		return p, console.UsageErrorf("The period %s is empty: --since must be earlier than --until, whose default is now", p)
 	}
 	return p, nil
 }
@@ -73,7 +72,7 @@ func parseBound(option, text string, now time.Time) (bound, error) {
 
 	ago, err := usertext.ParseDuration(text)
 	if err != nil || ago < 0 {
-		return bound{}, core.UsageErrorf("--%s %.40q: %v, or a duration before now such as 12h or 7d", option, text, usertext.ErrTime)
+		return bound{}, console.UsageErrorf("--%s %.40q: %v, or a duration before now such as 12h or 7d", option, text, usertext.ErrTime)
 	}
 	return bound{now.Add(-ago), true, ago}, nil
 }

@@ -53,7 +53,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
 					fmt.Fprint(a.Err, console.AdaptProse(a.Err, nodereport.ForecastLeave(left, deleteKeys)))
 				}
-				return core.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
+				return console.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
 
 			if err := node.Do(cmd.Context(), http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: true, DeleteAdminKeys: deleteKeys}, &left); err != nil {

@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // NewGetMasterCommand returns the command "gnt-cluster getmaster".
@@ -47,12 +48,12 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			switch err = printMaster(a, name); {
 			case err != nil || s.State != "member" || s.Fresh:
 			case s.MasterdLocked:
-				err = &core.ExitError{
-					Code: core.ExitNoQuorum,
+				err = &console.ExitError{
+					Code: console.ExitNoQuorum,
 					Text: fmt.Sprintf(unconfirmedMasterText, "this master candidate is locked; "+finding.DescribeUnlock(s.Name)),
 				}
 			default:
-				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(unconfirmedMasterText, "ask another node")}
+				err = &console.ExitError{Code: console.ExitNoQuorum, Text: fmt.Sprintf(unconfirmedMasterText, "ask another node")}
 			}
 			return err
 		},
@@ -85,7 +86,7 @@ func printMaster(a *core.App, name string) error {
 // as an error, so that scripts notice it, too.
 const unconfirmedMasterText = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
 
-var errNoMaster = &core.ExitError{Code: core.ExitFailed, Text: "This node does not know the current master"}
+var errNoMaster = &console.ExitError{Code: console.ExitFailed, Text: "This node does not know the current master"}
 
 // readMasterFromDisk is the fallback for when noded does not answer. It reads the master's name from
 // the ssconf file that noded writes for other programs. The argument cause is the error from contacting

@@ -18,6 +18,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/nodereport"
 )
 
@@ -85,7 +86,7 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 	req.NoRecoveryKey = f.noRecovery
 	req.SSHSetup = !f.noSSH
 	if f.noRecovery == (len(f.recipients) > 0) {
-		return req, core.UsageErrorf("%s", chooseRecovery)
+		return req, console.UsageErrorf("%s", chooseRecovery)
 	}
 
 	if f.node == "" {
@@ -174,7 +175,7 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 
 	a.PrintWarning("The cluster is created, but its master daemon is not ready after %s.", masterReadyTimeout)
 	if last == nil {
-		last = &core.ExitError{Code: core.ExitFailed, Text: "See the log of masterd."}
+		last = &console.ExitError{Code: console.ExitFailed, Text: "See the log of masterd."}
 	}
 	return last
 }

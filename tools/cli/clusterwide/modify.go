@@ -13,6 +13,7 @@ import (
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/cli/keys"
+	"rolekey/tools/console"
 )
 
 // clusterChange holds the flags of gnt-cluster modify.
@@ -78,7 +79,7 @@ func (c *clusterChange) parseFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-var errNoChange = core.UsageErrorf("Please give at least one of the parameters.")
+var errNoChange = console.UsageErrorf("Please give at least one of the parameters.")
 
 // clusterModified is the JSON output for a change of the cluster that may revoke access. It extends
 // ClusterChanged with the revoked access that may still work.

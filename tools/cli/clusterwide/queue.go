@@ -8,6 +8,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // NewQueueCommand returns the command "gnt-cluster queue".
@@ -24,7 +25,7 @@ func NewQueueCommand(a *core.App) *cobra.Command {
 				return a.Client.Call(cmd.Context(), http.MethodPut, "/2/queue", wire.Queue{Drained: args[0] == "drain"}, nil)
 			case "info":
 			default:
-				return core.UsageErrorf("Command '%s' is not valid.\nWant drain, undrain or info", args[0])
+				return console.UsageErrorf("Command '%s' is not valid.\nWant drain, undrain or info", args[0])
 			}
 
 			var q wire.Queue

@@ -62,7 +62,7 @@ func (f *settingFlag) parseValue() (settings.Value, error) {
 		return settings.Value{Number: int64(n)}, err
 	case s.IsMinimum && f.number == 0:
 		// Reject zero here, because the daemon would read a zero in the request as "use the default".
-		return settings.Value{}, core.UsageErrorf("%v", s.Check(settings.Value{}))
+		return settings.Value{}, console.UsageErrorf("%v", s.Check(settings.Value{}))
 	case s.Kind == settings.Switch:
 		return settings.FromBool(*f.on), nil
 	default:
@@ -144,7 +144,7 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 	case netdev == "" && ip == "":
 		return nil, nil
 	case netdev == "" || ip == "":
-		return nil, core.UsageErrorf("Give --master-netdev and --master-ip together")
+		return nil, console.UsageErrorf("Give --master-netdev and --master-ip together")
 	}
 
 	prefix, err := netip.ParsePrefix(ip)
@@ -152,12 +152,12 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 		prefix, err = netip.PrefixFrom(addr, addr.BitLen()), nil
 	}
 	if err != nil {
-		return nil, core.UsageErrorf("--master-ip %.60q: want an address with or without a prefix length, such as 192.0.2.9/24", ip)
+		return nil, console.UsageErrorf("--master-ip %.60q: want an address with or without a prefix length, such as 192.0.2.9/24", ip)
 	}
 
 	m := &cluster.MasterAddress{Address: prefix, Netdev: netdev}
 	if err := m.Check(); err != nil {
-		return nil, core.UsageErrorf("%v", err)
+		return nil, console.UsageErrorf("%v", err)
 	}
 	return m, nil
 }

@@ -53,12 +53,12 @@ func showStatus(ctx context.Context, a *core.App) error {
 
 	if !a.AsJSON {
 		printStatus(ctx, a, s)
-	} else if err := a.PrintJSON(statusReport{code == core.ExitOK, s}); err != nil {
+	} else if err := a.PrintJSON(statusReport{code == console.ExitOK, s}); err != nil {
 		return err
 	}
 
-	if code != core.ExitOK {
-		return &core.ExitError{Code: code}
+	if code != console.ExitOK {
+		return &console.ExitError{Code: code}
 	}
 	return nil
 }
@@ -81,11 +81,11 @@ func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 func chooseStatusExit(level finding.Severity) int {
 	switch level {
 	case finding.OK, finding.Busy:
-		return core.ExitOK
+		return console.ExitOK
 	case finding.Unknown, finding.Warning:
-		return core.ExitPending
+		return console.ExitPending
 	}
-	return core.ExitFailed
+	return console.ExitFailed
 }
 
 // printStatus prints s as text.

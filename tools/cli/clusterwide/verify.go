@@ -107,8 +107,8 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool) error {
 	for _, code := range body.IgnoreErrors {
 		if !slices.Contains(wire.VerifyCodes, code) {
-			return &core.ExitError{
-				Code: core.ExitFailed,
+			return &console.ExitError{
+				Code: console.ExitFailed,
 				Text: fmt.Sprintf("option -I: invalid choice: '%s' (choose from %s)", code, strings.Join(wire.VerifyCodes, ", ")),
 			}
 		}
@@ -199,9 +199,9 @@ func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, qui
 	case r.OK:
 		return nil
 	case brief || quiet:
-		return &core.ExitError{Code: core.ExitFailed}
+		return &console.ExitError{Code: console.ExitFailed}
 	}
-	return &core.ExitError{Code: core.ExitFailed, Text: "1 job(s) failed while verifying the cluster."}
+	return &console.ExitError{Code: console.ExitFailed, Text: "1 job(s) failed while verifying the cluster."}
 }
 
 // formatLine formats l, the line most recently added to r.log. Lines of the final summary get no

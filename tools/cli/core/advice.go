@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // AnyPerson is the placeholder that is printed in a suggested command when the person's name is not
@@ -47,5 +48,5 @@ func (a *App) printAdvice(err error) {
 func MayLackMaster(err error) bool {
 	code := cluster.CodeOf(err)
 	return slices.Contains([]cluster.Code{cluster.CodeNoQuorum, cluster.CodeNotMaster, cluster.CodeUnavailable, cluster.CodeLocked}, code) ||
-		FindExitCode(err) == ExitNoQuorum || (IsUnanswered(err) && !errors.As(err, new(*client.TunnelError)))
+		FindExitCode(err) == console.ExitNoQuorum || (IsUnanswered(err) && !errors.As(err, new(*client.TunnelError)))
 }

@@ -12,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // App holds the state of one run of a command.
@@ -86,9 +87,9 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 	}
 
 	if err != nil {
-		// Print the buffered progress messages, except with ExitPending: App.End has then printed
+		// Print the buffered progress messages, except with console.ExitPending: App.End has then printed
 		// everything that matters, and the progress messages would only distract.
-		if FindExitCode(err) != ExitPending {
+		if FindExitCode(err) != console.ExitPending {
 			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the buffered text is already escaped
 		}
 		PrintError(a.Err, a.describeLostConnection(err))

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"rolekey/tools/console"
 )
 
 // ExactArgs is like cobra.ExactArgs, but with Rolekey's own error messages.
@@ -28,9 +30,9 @@ func ArgsBetween(least, most int) cobra.PositionalArgs {
 // ExplainMisuse returns an error about the arguments of a command.
 func ExplainMisuse(cmd *cobra.Command, args []string, fault string) error {
 	if i := slices.IndexFunc(args, hasLongDash); i >= 0 {
-		return UsageErrorf("%q begins with a dash of word processors: options begin with two hyphens, --", args[i])
+		return console.UsageErrorf("%q begins with a dash of word processors: options begin with two hyphens, --", args[i])
 	}
-	return UsageErrorf("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
+	return console.UsageErrorf("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
 }
 
 // NameOnly is like ExactArgs(1), for commands that take a name and read a secret from elsewhere. An
@@ -39,7 +41,7 @@ func ExplainMisuse(cmd *cobra.Command, args []string, fault string) error {
 func NameOnly(what, instead string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
-			return UsageErrorf("The %s is no argument, because other users could read it there. Use: %s", what, instead)
+			return console.UsageErrorf("The %s is no argument, because other users could read it there. Use: %s", what, instead)
 		}
 		return ExactArgs(1)(cmd, args)
 	}
@@ -62,5 +64,5 @@ func AtLeastOne(cmd *cobra.Command, args []string) error {
 // BadValue returns the usage error for an invalid value of an option. The given error explains why the
 // value is invalid.
 func BadValue(c *cobra.Command, option, value string, wrong error) error {
-	return UsageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
+	return console.UsageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
 }

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // remoteFlags are the flags for the remote API, which every command has.
@@ -39,24 +40,24 @@ func (f *remoteFlags) SelectServer() (*client.Server, error) {
 
 	switch {
 	case f.URL != "" && f.Profile != "":
-		return nil, UsageErrorf("Give either --rapi or --profile")
+		return nil, console.UsageErrorf("Give either --rapi or --profile")
 	case f.Via != "" && f.URL+f.Cert+f.Key+f.Profile != "":
-		return nil, UsageErrorf("--via works over SSH: leave --rapi, --cert, --key and --profile out")
+		return nil, console.UsageErrorf("--via works over SSH: leave --rapi, --cert, --key and --profile out")
 	case f.Via != "":
 		return &f.Server, nil
 	case name != "" && f.Cert+f.Key != "":
 		if _, err := client.ReadProfile(name); err != nil {
 			return nil, err
 		}
-		return nil, UsageErrorf("--cert and --key work only with --rapi URL; leave them out to use the profile %.64q", name)
+		return nil, console.UsageErrorf("--cert and --key work only with --rapi URL; leave them out to use the profile %.64q", name)
 	case name != "":
 		return client.ReadProfile(name)
 	case f.URL == "" && f.Cert+f.Key != "":
-		return nil, UsageErrorf("--cert and --key work only with --rapi URL")
+		return nil, console.UsageErrorf("--cert and --key work only with --rapi URL")
 	case f.URL == "":
 		return nil, nil
 	case f.Cert == "" || f.Key == "":
-		return nil, UsageErrorf("--rapi needs --cert FILE and --key FILE")
+		return nil, console.UsageErrorf("--rapi needs --cert FILE and --key FILE")
 	}
 	return &f.Server, nil
 }

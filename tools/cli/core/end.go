@@ -5,10 +5,11 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/tools/cli/jobresult"
+	"rolekey/tools/console"
 )
 
 // End prints the result of a command, and any findings about parts of the change that are not yet in
-// effect. If there are such parts, it returns an ExitError with ExitPending.
+// effect. If there are such parts, it returns an console.ExitError with console.ExitPending.
 func (a *App) End(ctx context.Context, e jobresult.Ending) error {
 	var reader finding.Reader
 	// DescribeReader queries noded, so call it only if there are findings to print.
@@ -34,10 +35,10 @@ func (a *App) End(ctx context.Context, e jobresult.Ending) error {
 		err = a.PrintJSON(out.JSON)
 	}
 
-	if err != nil || out.ExitCode == ExitOK {
+	if err != nil || out.ExitCode == console.ExitOK {
 		return err
 	}
-	return &ExitError{Code: out.ExitCode}
+	return &console.ExitError{Code: out.ExitCode}
 }
 
 // EndWithError prints what a job had reported before the command failed, and returns the given error.

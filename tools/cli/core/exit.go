@@ -3,51 +3,18 @@ package core
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/url"
 
 	"rolekey/cluster"
 	"rolekey/tools/console"
 )
 
-// Exit codes.
-const (
-	ExitOK           = 0
-	ExitFailed       = 1
-	ExitPending      = 3  // the change is committed, but not yet effective on all nodes
-	ExitNoQuorum     = 4  // the cluster has no quorum to make decisions
-	ExitNoCluster    = 5  // this machine is in no cluster
-	ExitNotMaster    = 11 // another node is the master
-	ExitNodeSetup    = 12 // a node could not be set up
-	ExitDeclined     = 13 // the confirmation was declined
-	ExitUnknownField = 14
-)
-
 // exitOf assigns separate exit codes to the errors that scripts must be able to distinguish.
 var exitOf = map[cluster.Code]int{
-	cluster.CodeNoQuorum:  ExitNoQuorum,
-	cluster.CodeNoMap:     ExitNoCluster,
-	cluster.CodeNotMaster: ExitNotMaster,
+	cluster.CodeNoQuorum:  console.ExitNoQuorum,
+	cluster.CodeNoMap:     console.ExitNoCluster,
+	cluster.CodeNotMaster: console.ExitNotMaster,
 }
-
-// UsageError is an error in the command line.
-type UsageError string
-
-// Error implements error.
-func (e UsageError) Error() string { return string(e) }
-
-// UsageErrorf formats a UsageError.
-func UsageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
-
-// ExitError ends the command with a specific exit code. Text may be empty if the command has already
-// printed its message.
-type ExitError struct {
-	Code int
-	Text string
-}
-
-// Error implements error.
-func (e *ExitError) Error() string { return e.Text }
 
 // PrereqError is the error of a job that was refused before it changed anything.
 type PrereqError struct {
@@ -64,9 +31,9 @@ type HooksError string
 func (e HooksError) Error() string { return string(e) }
 
 // ErrNodedSilent is the error if the node daemon does not answer.
-var ErrNodedSilent = &ExitError{
-	ExitFailed,
-	"Cannot communicate with the node daemon.\n" +
+var ErrNodedSilent = &console.ExitError{
+	Code: console.ExitFailed,
+	Text: "Cannot communicate with the node daemon.\n" +
 		"Is the process running and listening for connections?\nhint: systemctl start rolekey-noded",
 }
 
@@ -77,21 +44,21 @@ func IsUnanswered(err error) bool {
 	return errors.As(err, &call) && !errors.Is(err, context.Canceled)
 }
 
-// FindExitCode returns the exit code for err, which is ExitOK if err is nil.
+// FindExitCode returns the exit code for err, which is console.ExitOK if err is nil.
 func FindExitCode(err error) int {
-	var exit *ExitError
+	var exit *console.ExitError
 	if err == nil {
-		return ExitOK
+		return console.ExitOK
 	}
 
 	if errors.As(err, &exit) {
 		return exit.Code
 	}
 	if errors.As(err, new(*console.UnknownFieldError)) {
-		return ExitUnknownField
+		return console.ExitUnknownField
 	}
 	if code, ok := exitOf[cluster.CodeOf(err)]; ok {
 		return code
 	}
-	return ExitFailed
+	return console.ExitFailed
 }

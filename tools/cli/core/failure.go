@@ -47,7 +47,7 @@ type failure struct {
 // PrintError prints why a command failed. It uses a brief form if w is a terminal, and Ganeti's format
 // otherwise.
 func PrintError(w io.Writer, err error) {
-	if exit, ok := errors.AsType[*ExitError](err); ok {
+	if exit, ok := errors.AsType[*console.ExitError](err); ok {
 		if exit.Text != "" {
 			fmt.Fprintln(w, console.AdaptProse(w, exit.Text))
 		}
@@ -71,8 +71,7 @@ func PrintError(w io.Writer, err error) {
 }
 
 func describeFailure(err error) failure {
-	var misuse UsageError
-	var clientMisuse client.UsageError
+	var misuse console.UsageError
 	var unknownField *console.UnknownFieldError
 	var prereq *PrereqError
 	var veto HooksError
@@ -81,8 +80,6 @@ func describeFailure(err error) failure {
 	switch {
 	case errors.As(err, &misuse):
 		return failure{text: misuse.Error()}
-	case errors.As(err, &clientMisuse):
-		return failure{text: clientMisuse.Error()}
 	case errors.As(err, &unknownField):
 		return failure{text: unknownField.Error()}
 	case errors.As(err, &prereq):
@@ -150,5 +147,5 @@ func (a *App) describeLostConnection(err error) error {
 	if f.hint != "" {
 		text += "\nhint: " + console.EscapeBlock(f.hint)
 	}
-	return &ExitError{Code: FindExitCode(err), Text: text}
+	return &console.ExitError{Code: FindExitCode(err), Text: text}
 }

@@ -35,7 +35,7 @@ func FormatSeconds(n uint32) string { return console.FormatHours(time.Duration(n
 // returns a usage error unless d is a positive, whole number of seconds within range.
 func WholeSeconds(flag string, d time.Duration) (uint32, error) {
 	if d <= 0 || d%time.Second != 0 || d > time.Duration(1<<31)*time.Second {
-		return 0, UsageErrorf("--%s %s: want whole seconds, such as 3s or 2m", flag, d)
+		return 0, console.UsageErrorf("--%s %s: want whole seconds, such as 3s or 2m", flag, d)
 	}
 	return uint32(d / time.Second), nil
 }

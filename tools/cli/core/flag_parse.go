@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
+	"rolekey/tools/console"
 )
 
 // ParseAddresses parses IP addresses.
@@ -12,7 +13,7 @@ func ParseAddresses(list []string) ([]netip.Addr, error) {
 	for i, s := range list {
 		a, err := cluster.ParseAddr(s)
 		if err != nil {
-			return nil, UsageErrorf("%v", err)
+			return nil, console.UsageErrorf("%v", err)
 		}
 		out[i] = a
 	}
@@ -23,7 +24,7 @@ func ParseAddresses(list []string) ([]netip.Addr, error) {
 func ParseName(s string) (cluster.Name, error) {
 	name, err := cluster.ParseName(s)
 	if err != nil {
-		return "", UsageErrorf("%v", err)
+		return "", console.UsageErrorf("%v", err)
 	}
 	return name, nil
 }
@@ -32,7 +33,7 @@ func ParseName(s string) (cluster.Name, error) {
 func ParseKeySpec(keyType string, bits int) (cluster.SSHKeySpec, error) {
 	spec, err := cluster.ParseSSHKeySpec(keyType, bits)
 	if err != nil {
-		return spec, UsageErrorf("%v", err)
+		return spec, console.UsageErrorf("%v", err)
 	}
 	return spec, nil
 }

@@ -1,11 +1,9 @@
 package core
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"rolekey/internal/safetext"
 	"rolekey/tools/console"
@@ -31,12 +29,12 @@ func (a *App) ReadHidden(in *console.Keyboard, text string) ([]byte, error) {
 }
 
 // RequireConfirmation asks a yes/no question and reads the answer from standard input. Unless the user
-// agrees, it returns an error with ExitDeclined.
+// agrees, it returns an error with console.ExitDeclined.
 func (a *App) RequireConfirmation(question string) error {
 	if a.AskQuestion(a.OpenInput(), question) {
 		return nil
 	}
-	return &ExitError{ExitDeclined, "Declined; nothing was changed."}
+	return console.ErrDeclined
 }
 
 // AskQuestion asks a question on standard error. Everything except y or yes means no.
@@ -46,11 +44,6 @@ func (a *App) AskQuestion(in io.Reader, question string) bool {
 	if a.IgnoresYes {
 		fmt.Fprintln(a.Err, "The next question is a safety check, so -y does not answer it.")
 	}
-	fmt.Fprintf(a.Err, "%s\ny/[n]: ", question)
-	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
-	if err != nil {
-		fmt.Fprintln(a.Err)
-	}
-	line = strings.ToLower(strings.TrimSpace(line))
-	return line == "y" || line == "yes"
+
+	return console.AskQuestion(in, a.Err, question)
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
+	"rolekey/tools/console"
 )
 
 // DecodeError returns why the job did not succeed, or nil.
@@ -15,7 +16,7 @@ func (j *JobState) DecodeError(id int64) error {
 	case "success":
 		return nil
 	case "canceled":
-		return &ExitError{Code: ExitFailed, Text: fmt.Sprintf("Job %d has been canceled", id)}
+		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Job %d has been canceled", id)}
 	}
 
 	text := fmt.Sprintf("Job %d has failed", id)

@@ -25,7 +25,7 @@ type JobState struct{ jobresult.Job }
 type JobDescriber func(*jobresult.Ending) error
 
 // RunJob submits a job, waits for it, and prints its result. If the job succeeds but its change is not
-// fully in effect, the returned error has the exit code ExitPending. If s.Submit is set, RunJob
+// fully in effect, the returned error has the exit code console.ExitPending. If s.Submit is set, RunJob
 // only prints the job's ID and does not wait.
 func RunJob(ctx context.Context, a *App, s Submission, verb, path string, body any, describe JobDescriber) error {
 	var id int64

@@ -23,6 +23,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/backup"
 	"rolekey/pki"
+	"rolekey/tools/console"
 )
 
 // KeyFlags holds the file names given with --recovery-key and --identity. The identities are the
@@ -61,7 +62,7 @@ type decrypter struct {
 // most one file is standard input. The caller must call ClearKeys when done.
 func NewDecrypter(ctx context.Context, a *App, f KeyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
 	if piped := slices.DeleteFunc(slices.Concat(f.Keys, f.Identities, other), func(s string) bool { return s != "-" }); len(piped) > 1 {
-		return nil, UsageErrorf("Standard input can contain only one file")
+		return nil, console.UsageErrorf("Standard input can contain only one file")
 	}
 
 	d := &decrypter{a: a, stdin: stdin, gpg: func(message []byte) ([]byte, error) {
@@ -104,11 +105,11 @@ func (d *decrypter) explainFailure(path string, err error) error {
 
 	switch {
 	case errors.As(err, &gpg):
-		return UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
+		return console.UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
 			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\n"+
 			"Give the result with --identity", name, gpg, safetext.QuoteWordAlways(path))
 	case otherKey && len(d.identities) == 0:
-		return UsageErrorf("%s is encrypted. Give --identity: "+
+		return console.UsageErrorf("%s is encrypted. Give --identity: "+
 			"the file with the age identity or SSH private key that decrypts it. "+
 			"Or give what age -d makes of it on your workstation", name)
 	case otherKey:
@@ -164,7 +165,7 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	case err == nil:
 		return plain, nil
 	case strings.Contains(err.Error(), "parsing age header"):
-		return nil, UsageErrorf("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
+		return nil, console.UsageErrorf("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
 	}
 	return nil, d.explainFailure(path, err)
 }
@@ -203,7 +204,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	if recipients.IsPGPMessage(text) {
 		message, _ := usertext.Decode(text) // cannot fail: a PGP message is valid text
 		if text, err = d.gpg(usertext.Trim(message)); err != nil {
-			return nil, UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
+			return nil, console.UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
 				"If your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
 		}
 		defer clear(text)
@@ -215,7 +216,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	}
 
 	if _, other := recipients.Identities(text, nil); other == nil {
-		return nil, UsageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
+		return nil, console.UsageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
 	}
 	return nil, d.explainFailure(path, err)
 }

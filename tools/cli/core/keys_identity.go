@@ -50,7 +50,7 @@ func readIdentityFrom(a *App, file string, stdin io.Reader) (*identity, error) {
 // readKeyFile reads a file with a private key; "-" is standard input.
 func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
 	if path != "-" && pubkeys.IsPrivate([]byte(path)) {
-		return nil, UsageErrorf("A private key is given where the name of its file is wanted. " +
+		return nil, console.UsageErrorf("A private key is given where the name of its file is wanted. " +
 			"Other users can see arguments: put the key into a file, or give - and send it to standard input")
 	}
 	text, err := usertext.ReadBytes(path, stdin, recipients.MaxIdentity)

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
+	"rolekey/tools/console"
 )
 
 // RecipientKeys are the public keys that a file is encrypted to.
@@ -33,7 +34,7 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 			}
 		}
 		if len(all) > recipients.MaxKeys {
-			return nil, UsageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
+			return nil, console.UsageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
 		}
 	}
 	return all, nil
@@ -47,7 +48,7 @@ func ReadOneRecipient(a *App, option, given string) (string, error) {
 		return "", err
 	}
 	if len(keys) > 1 {
-		return "", UsageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.ListNames(), ", "))
+		return "", console.UsageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.ListNames(), ", "))
 	}
 	return keys[0].Text, nil
 }
@@ -67,7 +68,7 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
 		err = at.Err
 	}
-	return nil, UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
+	return nil, console.UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
 }
 
 // NamesStdin reports whether the value of a command-line option refers to standard input.

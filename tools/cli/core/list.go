@@ -75,10 +75,10 @@ func (l *ListOptions[T]) ParseFilter() (*query.Filter, error) {
 	f, err := query.Parse(l.Filter)
 	var at *query.SyntaxError
 	if errors.As(err, &at) && !strings.ContainsAny(l.Filter, "\t\r\n") {
-		return nil, UsageErrorf("%v\n  %s\n  %s^", err, l.Filter, strings.Repeat(" ", at.Column-1))
+		return nil, console.UsageErrorf("%v\n  %s\n  %s^", err, l.Filter, strings.Repeat(" ", at.Column-1))
 	}
 	if err != nil {
-		return nil, UsageErrorf("%v", err)
+		return nil, console.UsageErrorf("%v", err)
 	}
 	return f, l.checkFilter(f)
 }
@@ -89,7 +89,7 @@ func (l *ListOptions[T]) checkFilter(f *query.Filter) error {
 	var unknown *query.UnknownFieldError
 	switch {
 	case errors.As(err, &unknown):
-		return &ExitError{Code: ExitUnknownField, Text: err.Error()}
+		return &console.ExitError{Code: console.ExitUnknownField, Text: err.Error()}
 	case err != nil:
 		return cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
@@ -97,7 +97,7 @@ func (l *ListOptions[T]) checkFilter(f *query.Filter) error {
 }
 
 // PrintRows prints the rows. If the user has requested an unknown field, its column shows a
-// placeholder, and the returned error has the exit code ExitUnknownField. With --json, nothing is
+// placeholder, and the returned error has the exit code console.ExitUnknownField. With --json, nothing is
 // printed in that case.
 func (l *ListOptions[T]) PrintRows(a *App, rows []T) error {
 	if l.Overview != nil && a.WantsOverview(l.format) {
@@ -129,7 +129,7 @@ func explainUnknown(unknown, known []string) error {
 			text += "\nhint: " + name + " is not a field" + question
 		}
 	}
-	return &ExitError{Code: ExitUnknownField, Text: text}
+	return &console.ExitError{Code: console.ExitUnknownField, Text: text}
 }
 
 // marks holds the placeholders that are printed for missing values: the short form, and the form for

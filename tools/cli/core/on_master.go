@@ -17,6 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // CheckOnMaster returns an error if cmd would be forwarded to the master (--on-master or --via),
@@ -28,18 +29,18 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 
 	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
 	case aboutMachine && call.Is("gnt-cluster master-failover") && (asked || a.link != nil):
-		return UsageErrorf("Without --to NODE, %s is about the machine where it runs: say which candidate shall be master", cmd.CommandPath())
+		return console.UsageErrorf("Without --to NODE, %s is about the machine where it runs: say which candidate shall be master", cmd.CommandPath())
 	case asked && call.Is("gnt-cluster unlock"):
-		return UsageErrorf("%s does not go through the master, so it does not work with --on-master or --via\nhint: %s",
+		return console.UsageErrorf("%s does not go through the master, so it does not work with --on-master or --via\nhint: %s",
 			cmd.CommandPath(), finding.DescribeUnlock[string]())
 	case asked && aboutMachine:
-		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
+		return console.UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
 	case aboutMachine && a.link != nil:
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
 		a.Client = client.NewTunneled(a.Client.Layout, refusingTunnel, nil)
 	case need == finding.NeedMasterShell && a.Client.FollowsMaster():
-		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
+		return console.UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}
 	return nil
 }
@@ -59,7 +60,7 @@ func describeCall(cmd *cobra.Command) finding.CommandLine {
 // refusingTunnel is a tunnel whose Dial always fails. It is used when a command concerns the local
 // machine, but the profile points to a cluster elsewhere.
 var refusingTunnel client.DialFunc = func(context.Context) (net.Conn, error) {
-	return nil, UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
+	return nil, console.UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
 }
 
 // linkFromNode returns a client that reaches the master over SSH, with the key of this node's root
@@ -77,7 +78,7 @@ func (a *App) linkFromNode(at paths.Layout) *client.Client {
 // given hosts (the value of --via).
 func (a *App) linkVia(at paths.Layout, via string) (_ *client.Client, err error) {
 	if a.link, err = client.NewVia(via); err != nil {
-		return nil, UsageErrorf("--via: %v", err)
+		return nil, console.UsageErrorf("--via: %v", err)
 	}
 	return client.NewTunneled(at, a.link, nil), nil
 }

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/rpc"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // FetchSSHRoute asks the local noded for the address, keys and other parameters with which ssh can log
@@ -22,7 +23,7 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	var w rpc.SSHWay
 	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: NormalizeName(node)}, &w)
 	var coded *cluster.Error
-	var misuse client.UsageError
+	var misuse console.UsageError
 	switch {
 	case errors.As(err, &misuse):
 		return w, misuse // the command has a connection to a cluster elsewhere

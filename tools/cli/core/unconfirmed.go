@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // checkConfirmed returns an error if the command has shown data that may be outdated, because the node
@@ -22,9 +23,9 @@ func (a *App) checkConfirmed() error {
 	if len(stale.Locked) > 0 {
 		hint = "too many master candidates are locked; " + safetext.Line(finding.DescribeUnlock(stale.Locked...))
 	}
-	return &ExitError{
-		ExitNoQuorum,
-		fmt.Sprintf("Not confirmed: this node last heard from the cluster %s ago, and shows what it knew then.\nhint: %s",
+	return &console.ExitError{
+		Code: console.ExitNoQuorum,
+		Text: fmt.Sprintf("Not confirmed: this node last heard from the cluster %s ago, and shows what it knew then.\nhint: %s",
 			stale.Age, hint),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // NewArchiveCommand returns the command "gnt-job archive".
@@ -40,7 +41,7 @@ func NewArchiveCommand(a *core.App) *cobra.Command {
 			}
 
 			if len(done.Active)+len(done.Unknown) > 0 {
-				return &core.ExitError{Code: core.ExitFailed, Text: ""}
+				return &console.ExitError{Code: console.ExitFailed, Text: ""}
 			}
 			return nil
 		},
@@ -92,7 +93,7 @@ func parseAge(s string) (int64, error) {
 		age, err = usertext.ParseDuration(s + "s")
 	}
 	if err != nil || age < 0 || age%time.Second != 0 {
-		return 0, core.UsageErrorf("Invalid age '%.20s': want all, or a number with s, m, h, d, w or y, such as 2w", s)
+		return 0, console.UsageErrorf("Invalid age '%.20s': want all, or a number with s, m, h, d, w or y, such as 2w", s)
 	}
 	return int64(age / time.Second), nil
 }

@@ -91,7 +91,7 @@ func CancelJob(ctx context.Context, a *core.App, id int64) error {
 	}
 
 	if !ok {
-		return &core.ExitError{Code: core.ExitFailed, Text: text}
+		return &console.ExitError{Code: console.ExitFailed, Text: text}
 	}
 	a.PrintNote("%s", text)
 	return nil

@@ -9,6 +9,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // jobGroups lists the flags that select jobs by status, such as --pending, with the statuses that each
@@ -112,7 +113,7 @@ func noJob(id int64) error { return cluster.Errorf(cluster.CodeNotFound, "Job %d
 func parseJobID(arg string) (int64, error) {
 	id, err := strconv.ParseInt(arg, 10, 64)
 	if err != nil || id <= 0 || id >= 1e18 {
-		return 0, core.UsageErrorf("Invalid job ID '%.20s': want a positive number", arg)
+		return 0, console.UsageErrorf("Invalid job ID '%.20s': want a positive number", arg)
 	}
 	return id, nil
 }

@@ -60,7 +60,7 @@ func watchJob(ctx context.Context, a *core.App, id int64, f core.JobFollower) er
 
 	switch hasErrors, isVerify := state.ReadVerifyResult(); {
 	case hasErrors:
-		return a.EndWithError(ctx, e, &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d has found errors in the cluster", id)})
+		return a.EndWithError(ctx, e, &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Job %d has found errors in the cluster", id)})
 	case isVerify: // "gnt-cluster verify" never exits with 3, not even if a repair has missed a node
 		return a.EndWithError(ctx, e, nil)
 	}
@@ -85,7 +85,7 @@ func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 		return do(ids[0])
 	}
 
-	code := core.ExitOK
+	code := console.ExitOK
 	for _, id := range ids {
 		err := do(id)
 		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
@@ -96,15 +96,15 @@ func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 		}
 
 		core.PrintError(a.Err, err)
-		if code == core.ExitOK || code == core.ExitPending {
+		if code == console.ExitOK || code == console.ExitPending {
 			code = core.FindExitCode(err)
 		}
 	}
 
-	if code == core.ExitOK {
+	if code == console.ExitOK {
 		return nil
 	}
-	return &core.ExitError{Code: code, Text: ""}
+	return &console.ExitError{Code: code, Text: ""}
 }
 
 // NewWaitCommand returns the command "gnt-job wait".
@@ -123,7 +123,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 
 			ctx := cmd.Context()
 			if timeout < 0 {
-				return core.UsageErrorf("--timeout %s: want a time of 0 or more, such as 30s or 5m", timeout)
+				return console.UsageErrorf("--timeout %s: want a time of 0 or more, such as 30s or 5m", timeout)
 			}
 			if timeout > 0 {
 				var cancel context.CancelFunc
@@ -133,7 +133,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 
 			err = forEachJob(a, ids, func(id int64) error { return waitSilently(ctx, a, id) })
 			if errors.Is(err, context.DeadlineExceeded) {
-				return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Not all jobs have finished within %s", timeout)}
+				return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Not all jobs have finished within %s", timeout)}
 			}
 			return err
 		},
@@ -152,7 +152,7 @@ func waitSilently(ctx context.Context, a *core.App, id int64) error {
 	case err != nil:
 		return err
 	case state.Status != "success":
-		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+		return &console.ExitError{Code: console.ExitFailed, Text: ""}
 	}
 	return a.End(ctx, jobresult.Ending{Job: state.Job, View: jobresult.ShowOpen})
 }

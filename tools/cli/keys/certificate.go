@@ -11,6 +11,7 @@ import (
 	"rolekey/pki"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // ownCertificate is a server certificate for the remote API that the administrator supplies.
@@ -32,7 +33,7 @@ func readOwnCertificate(ctx context.Context, a *core.App, f *renewFlags) (*ownCe
 		pair, err = pki.ParseWebPair(blocks, a.Now())
 	}
 	if err != nil {
-		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, explainMissingPart(f, err))
+		return nil, console.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, explainMissingPart(f, err))
 	}
 
 	names, err := fetchClusterNames(ctx, a)

@@ -41,11 +41,11 @@ func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 func (f *LockFlags) CheckFlags(others bool) error {
 	switch {
 	case f.On == nil && (f.identity != "" || f.proof != ""):
-		return core.UsageErrorf("--identity and --proof go with --autolock=yes")
+		return console.UsageErrorf("--identity and --proof go with --autolock=yes")
 	case f.On != nil && others:
-		return core.UsageErrorf("--autolock changes who can start the cluster: give it alone")
+		return console.UsageErrorf("--autolock changes who can start the cluster: give it alone")
 	case f.identity != "" && f.proof != "":
-		return core.UsageErrorf("Give either --identity or --proof")
+		return console.UsageErrorf("Give either --identity or --proof")
 	}
 	return nil
 }
@@ -184,8 +184,8 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 
 	in, ok := a.OpenInput().(*console.Keyboard)
 	if !ok {
-		return "", &core.ExitError{
-			Code: core.ExitDeclined,
+		return "", &console.ExitError{
+			Code: console.ExitDeclined,
 			Text: "Nothing was changed. Prove first that you can unlock the master candidates: " +
 				"decrypt a message (gpg -d, or age -d -i KEY),\n" +
 				"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE",
@@ -201,7 +201,7 @@ func readCode(in io.Reader) (string, error) {
 	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
 	line = strings.TrimSpace(line)
 	if line == "" {
-		return "", &core.ExitError{Code: core.ExitDeclined, Text: "No code was given; nothing was changed."}
+		return "", &console.ExitError{Code: console.ExitDeclined, Text: "No code was given; nothing was changed."}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read code: %w", err)

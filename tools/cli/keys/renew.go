@@ -11,6 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
+	"rolekey/tools/console"
 	"rolekey/tools/help"
 )
 
@@ -134,23 +135,23 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	switch asked := f.Any() || f.all || f.certFile != ""; {
 	case modes > 1 || (modes == 1 && (asked || f.Step || f.Now || f.Authority != "")):
-		return core.UsageErrorf("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
+		return console.UsageErrorf("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
 	case modes == 1:
 		return nil
 	case f.RAPICertificate && f.certFile != "":
-		return core.UsageErrorf("Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time.")
+		return console.UsageErrorf("Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time.")
 	case f.keyFile != "" && f.certFile == "":
-		return core.UsageErrorf("--rapi-key works only with --rapi-certificate")
+		return console.UsageErrorf("--rapi-key works only with --rapi-certificate")
 	case f.all && f.Node != "":
-		return core.UsageErrorf("--all is for the whole cluster; with --node, say what to renew")
+		return console.UsageErrorf("--all is for the whole cluster; with --node, say what to renew")
 	case f.certFile != "" && f.Node != "":
-		return core.UsageErrorf("--rapi-certificate is for all nodes")
+		return console.UsageErrorf("--rapi-certificate is for all nodes")
 	case (f.Step || f.Authority != "") && (!f.Authorities || f.all):
-		return core.UsageErrorf("--step and --authority work only with --new-service-authorities")
+		return console.UsageErrorf("--step and --authority work only with --new-service-authorities")
 	case f.Now && !f.Authorities && !f.all:
-		return core.UsageErrorf("--now works only with --new-service-authorities or --all")
+		return console.UsageErrorf("--now works only with --new-service-authorities or --all")
 	case !asked:
-		return core.UsageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
+		return console.UsageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
 	}
 
 	if f.all {
@@ -166,7 +167,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	}
 
 	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {
-		return core.UsageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
+		return console.UsageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
 	}
 	if given("ssh-key-bits") {
 		f.SSHKeyBits = &f.bits

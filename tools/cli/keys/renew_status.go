@@ -14,7 +14,7 @@ import (
 	"rolekey/tools/console"
 )
 
-var errNoRenewal = &core.ExitError{Code: core.ExitFailed, Text: "There is no renewal: none was started, or its job is deleted"}
+var errNoRenewal = &console.ExitError{Code: console.ExitFailed, Text: "There is no renewal: none was started, or its job is deleted"}
 
 // fetchNewestRenewal returns the newest job that renews keys.
 func fetchNewestRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
@@ -84,7 +84,7 @@ func listLaggingNodes(left wire.Renewals) []console.Item {
 func fetchRunningRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
 	j, err := fetchNewestRenewal(ctx, a)
 	if state := (jobresult.Job{Status: j.Status}); err == nil && state.IsFinished() {
-		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("No renewal is running: the newest, job %d, has finished: %s", j.ID, j.Status)}
+		err = &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("No renewal is running: the newest, job %d, has finished: %s", j.ID, j.Status)}
 	}
 	return j, err
 }
@@ -106,7 +106,7 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 	switch {
 	case err != nil || state.Status == "canceled":
 	case state.Status == "success":
-		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d was too far to return to the old keys, and has finished.", j.ID)}
+		err = &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Job %d was too far to return to the old keys, and has finished.", j.ID)}
 	default:
 		err = state.DecodeError(j.ID)
 	}

@@ -115,7 +115,7 @@ func readLockKey(a *core.App) ([]byte, error) {
 		return nil, fmt.Errorf("read lock key: %w", err)
 	}
 	if len(key) == 0 {
-		return nil, &core.ExitError{Code: core.ExitFailed, Text: "Standard input holds no lock key: the program that decrypts it has failed."}
+		return nil, &console.ExitError{Code: console.ExitFailed, Text: "Standard input holds no lock key: the program that decrypts it has failed."}
 	}
 	return key, nil
 }

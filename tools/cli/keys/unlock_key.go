@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // NewUnlockKeyCommand returns the command "gnt-cluster unlock-key".
@@ -74,7 +75,7 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	a.PrintWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
 
 	err = putLock(ctx, a, core.Submission{}, wire.LockSet{Shared: key.Recipient().String()})
-	if pending := (*core.ExitError)(nil); err != nil && (!errors.As(err, &pending) || pending.Code != core.ExitPending) {
+	if pending := (*console.ExitError)(nil); err != nil && (!errors.As(err, &pending) || pending.Code != console.ExitPending) {
 		warnIfUnused(a, err)
 	}
 	return err

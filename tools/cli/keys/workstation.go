@@ -97,7 +97,7 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 	}
 
 	if failed > 0 {
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%d of %d node(s) could not be %s", failed, len(nodes), done)}
+		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("%d of %d node(s) could not be %s", failed, len(nodes), done)}
 	}
 	return nil
 }

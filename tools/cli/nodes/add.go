@@ -51,10 +51,10 @@ func NewAddCommand(a *core.App) *cobra.Command {
 				return err
 			}
 			if s.IgnoreHooks && !req.Readd {
-				return core.UsageErrorf("--ignore-hooks works only with --readd")
+				return console.UsageErrorf("--ignore-hooks works only with --readd")
 			}
 			if s.NoRotate && !req.Readd {
-				return core.UsageErrorf("--no-rotate works only with --readd")
+				return console.UsageErrorf("--no-rotate works only with --readd")
 			}
 			return admitNode(cmd.Context(), a, s, req)
 		},
@@ -76,7 +76,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time.Duration) error {
 	name, err := core.ParseName(node)
 	if address, notAddress := netip.ParseAddr(node); err != nil && notAddress == nil {
-		return core.UsageErrorf("A node needs a name, and %s is an address. Give both: gnt-node add NAME --address %s", address, address)
+		return console.UsageErrorf("A node needs a name, and %s is an address. Give both: gnt-node add NAME --address %s", address, address)
 	}
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 
 	for _, tag := range req.Tags {
 		if err := cluster.CheckTag(tag); err != nil {
-			return core.UsageErrorf("--tags: %v", err)
+			return console.UsageErrorf("--tags: %v", err)
 		}
 	}
 
@@ -232,18 +232,18 @@ func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 	err := a.Client.Get(ctx, core.BuildNodePath(string(req.Name), ""), &n)
 	switch unknown := errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}); {
 	case unknown && req.Readd:
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s not in the cluster - please retry without '--readd'", req.Name)}
+		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Node %s not in the cluster - please retry without '--readd'", req.Name)}
 	case unknown:
 		return checkStyle(ctx, a, req.Name)
 	case err != nil:
 		return err
 	case !req.Readd:
-		return &core.ExitError{
-			Code: core.ExitFailed,
+		return &console.ExitError{
+			Code: console.ExitFailed,
 			Text: fmt.Sprintf("Node %s already in the cluster (as %s)\nhint: %s", req.Name, n.Name, adviseOnMember(n)),
 		}
 	case n.RoleName == cluster.RoleMaster:
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
+		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
 	}
 
 	req.Name = n.Name

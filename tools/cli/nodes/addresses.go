@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // addressOptions holds the flags for a node's addresses and ports.
@@ -29,7 +29,7 @@ func (p *addressOptions) fillRequest(m *wire.NodeModify) error {
 	for _, text := range p.addresses {
 		a, err := cluster.ParseAddr(text)
 		if err != nil {
-			return core.UsageErrorf("%v", err)
+			return console.UsageErrorf("%v", err)
 		}
 		m.Addresses = append(m.Addresses, a.String())
 	}
@@ -37,7 +37,7 @@ func (p *addressOptions) fillRequest(m *wire.NodeModify) error {
 	if p.secondary != "" {
 		a, err := cluster.ParseAddr(p.secondary)
 		if err != nil {
-			return core.UsageErrorf("%v", err)
+			return console.UsageErrorf("%v", err)
 		}
 		m.SecondaryIP = new(a.String())
 	}
@@ -57,7 +57,7 @@ func (p *addressOptions) sshPort() (uint16, error) {
 	value, ok := strings.CutPrefix(p.parameters, "ssh_port=")
 	port, err := strconv.ParseUint(value, 10, 16)
 	if !ok || err != nil || port == 0 {
-		return 0, core.UsageErrorf("--node-parameters %s: want ssh_port=N, with a port from 1 to 65535", p.parameters)
+		return 0, console.UsageErrorf("--node-parameters %s: want ssh_port=N, with a port from 1 to 65535", p.parameters)
 	}
 	return uint16(port), nil
 }

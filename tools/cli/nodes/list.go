@@ -109,7 +109,7 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 
 		f, err := query.Glob("name", strings.ToLower(ref))
 		if err != nil {
-			return nil, core.UsageErrorf("%.40q: %v", ref, err)
+			return nil, console.UsageErrorf("%.40q: %v", ref, err)
 		}
 		any = append(any, f)
 	}

@@ -13,6 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
+	"rolekey/tools/console"
 )
 
 // NewModifyCommand returns the command "gnt-node modify".
@@ -33,7 +34,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 				return err
 			}
 			if m.MasterCandidate == nil && !hasOtherSettings(m) {
-				return core.UsageErrorf("Please give at least one of the parameters.")
+				return console.UsageErrorf("Please give at least one of the parameters.")
 			}
 
 			if err := confirmMasterCapable(cmd.Context(), a, s, args[0], &m); err != nil {

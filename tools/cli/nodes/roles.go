@@ -7,6 +7,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // NewPromoteCommand returns the command "gnt-node promote".
@@ -64,7 +65,7 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		return do(nodes[0])
 	}
 
-	code := core.ExitOK
+	code := console.ExitOK
 	for i, node := range nodes {
 		err := do(node)
 		if err == nil {
@@ -72,12 +73,12 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		}
 
 		nodeCode := core.FindExitCode(err)
-		if nodeCode != core.ExitPending { // for ExitPending, App.End has already printed the details
+		if nodeCode != console.ExitPending { // for ExitPending, App.End has already printed the details
 			a.PrintWarning("Node %s:", node)
 			core.PrintError(a.Err, err)
 		}
 
-		hasEarlierFailure := code != core.ExitOK && code != core.ExitPending
+		hasEarlierFailure := code != console.ExitOK && code != console.ExitPending
 		if !hasEarlierFailure {
 			code = nodeCode
 		}
@@ -90,8 +91,8 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		}
 	}
 
-	if code == core.ExitOK {
+	if code == console.ExitOK {
 		return nil
 	}
-	return &core.ExitError{Code: code}
+	return &console.ExitError{Code: code}
 }

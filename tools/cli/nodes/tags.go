@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/report/remaining"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
+	"rolekey/tools/console"
 )
 
 // tagTarget describes what a tag command acts on: a node or the cluster.
@@ -115,7 +116,7 @@ func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
 
 	text, err := usertext.Read(from, stdin, MaxTagFile)
 	if err != nil {
-		return nil, core.UsageErrorf("read tags: %v", err)
+		return nil, console.UsageErrorf("read tags: %v", err)
 	}
 
 	tags = slices.Clone(tags)
@@ -123,7 +124,7 @@ func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
 		tags = append(tags, tag)
 	}
 	if len(tags) == 0 {
-		return nil, core.UsageErrorf("%s contains no tags", from)
+		return nil, console.UsageErrorf("%s contains no tags", from)
 	}
 	return tags, nil
 }
@@ -174,7 +175,7 @@ func newSearchTagsCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			pattern, err := regexp.Compile(args[0])
 			if err != nil {
-				return core.UsageErrorf("%v", err)
+				return console.UsageErrorf("%v", err)
 			}
 
 			found, err := searchTags(cmd.Context(), a, pattern)
@@ -191,7 +192,7 @@ func newSearchTagsCommand(a *core.App) *cobra.Command {
 			}
 
 			if err == nil && len(found) == 0 {
-				err = &core.ExitError{Code: core.ExitFailed, Text: ""}
+				err = &console.ExitError{Code: console.ExitFailed, Text: ""}
 			}
 			return err
 		},

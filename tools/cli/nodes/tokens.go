@@ -30,7 +30,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {
-				return core.UsageErrorf("%.64q is not the ID of a join token: want a UUID, as gnt-node tokens list shows it", args[0])
+				return console.UsageErrorf("%.64q is not the ID of a join token: want a UUID, as gnt-node tokens list shows it", args[0])
 			}
 
 			if err := a.Client.Call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {

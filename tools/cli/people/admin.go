@@ -53,12 +53,12 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := cmd.Flags().Changed
 			if !given("csr") && !given("ssh-key") && !given("recipient") {
-				return core.UsageErrorf("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
+				return console.UsageErrorf("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
 			}
 			if state.CheckRAPIName(args[0]) != nil {
 				// Report the rule for administrators' names here. The master's error would describe the
 				// looser rule for the names of API users.
-				return core.UsageErrorf("%v", candmap.CheckPersonName(args[0]))
+				return console.UsageErrorf("%v", candmap.CheckPersonName(args[0]))
 			}
 
 			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && !given("on")
@@ -165,7 +165,7 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 				return err
 			}
 			if body.Empty() && len(f.listClosing()) == 0 {
-				return core.UsageErrorf("Please give at least one of the parameters.")
+				return console.UsageErrorf("Please give at least one of the parameters.")
 			}
 
 			if body.Certificate != nil && !cmd.Flags().Changed("permission") {

@@ -71,10 +71,10 @@ func newAdminApplyCommand(a *core.App) *cobra.Command {
 // applyTeamFile checks the options, reads the file and applies it.
 func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) error {
 	if len(f.assumed) > 0 && (!f.s.DryRun || f.s.Submit || f.s.PrintID) {
-		return core.UsageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
+		return console.UsageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
 	}
 	if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
-		return core.UsageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
+		return console.UsageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
 	}
 
 	a.Deniable = []string{core.AnyPerson}

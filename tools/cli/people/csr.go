@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // MaxCSR limits the size of a file with a certificate request.
@@ -25,7 +26,7 @@ func readCSR(a *core.App, file string) ([]byte, error) {
 	}
 	der, err := parseCSRFile(usertext.NameFile(file), data)
 	if err != nil {
-		return nil, core.UsageErrorf("%v", err)
+		return nil, console.UsageErrorf("%v", err)
 	}
 	return der, nil
 }

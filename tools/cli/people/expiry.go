@@ -23,11 +23,11 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 
 	switch {
 	case errors.Is(err, usertext.ErrLongDuration), err == nil && t.UTC().Year() > LastYear:
-		return nil, core.UsageErrorf("--until %.40q: want a time before the year %d, or never", text, LastYear+1)
+		return nil, console.UsageErrorf("--until %.40q: want a time before the year %d, or never", text, LastYear+1)
 	case err != nil:
-		return nil, core.UsageErrorf("--until %.40q: %v, a duration such as 90d or 12h, or never", text, usertext.ErrTime)
+		return nil, console.UsageErrorf("--until %.40q: %v, a duration such as 90d or 12h, or never", text, usertext.ErrTime)
 	case !t.After(now):
-		return nil, core.UsageErrorf("--until %s: %s is in the past", text, console.FormatTime(t))
+		return nil, console.UsageErrorf("--until %s: %s is in the past", text, console.FormatTime(t))
 	}
 
 	t = t.UTC().Truncate(time.Second)

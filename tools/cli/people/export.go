@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 const teamPath = "/2/team"
@@ -29,7 +30,7 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch hasNode := cmd.Flags().Changed("node"); {
 			case hasNode && !asKeys:
-				return core.UsageErrorf("--node works only with --authorized-keys")
+				return console.UsageErrorf("--node works only with --authorized-keys")
 			case hasNode:
 				return exportAuthorizedKeys(cmd.Context(), a, core.BuildNodePath(node, "/authorized-keys"))
 			case asKeys:

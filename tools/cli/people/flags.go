@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // accessFlags are the flags of the commands that change the access of a person.
@@ -154,7 +155,7 @@ func splitComments(list []personKey, comments map[string]string) (keys []cluster
 func (f *accessFlags) buildCertificateRequest(a *core.App) (*wire.AdministratorSet, error) {
 	p, err := cluster.ParsePermission(f.permission)
 	if err != nil {
-		return nil, core.UsageErrorf("--permission: %v", err)
+		return nil, console.UsageErrorf("--permission: %v", err)
 	}
 	set := &wire.AdministratorSet{Permission: p, Days: f.days}
 	if f.csr != "" {
@@ -179,7 +180,7 @@ func (f *accessFlags) parseOrigins() (*[]string, error) {
 	list := []string{}
 	for _, from := range f.from {
 		if from == "anywhere" && len(f.from) > 1 {
-			return nil, core.UsageErrorf("--from anywhere: the other values of --from would have no effect")
+			return nil, console.UsageErrorf("--from anywhere: the other values of --from would have no effect")
 		}
 		if from != "anywhere" {
 			list = append(list, from)

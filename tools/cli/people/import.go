@@ -80,12 +80,12 @@ func readUsers(a *core.App, path string) (users []rapiusers.Line, warnings []str
 	defer clear(text)
 
 	if pubkeys.IsPrivate(text) {
-		return nil, nil, core.UsageErrorf("%s is a private key: want a file with a user on each line", path)
+		return nil, nil, console.UsageErrorf("%s is a private key: want a file with a user on each line", path)
 	}
 
 	users, warnings, problems := rapiusers.ReadLines(text)
 	if len(problems) > 0 {
-		return nil, nil, &core.ExitError{Code: core.ExitFailed, Text: "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
+		return nil, nil, &console.ExitError{Code: console.ExitFailed, Text: "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
 	}
 	return users, warnings, nil
 }
@@ -100,7 +100,7 @@ func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, 
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) > rapiusers.MaxUsers {
-		return nil, core.UsageErrorf("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), rapiusers.MaxUsers)
+		return nil, console.UsageErrorf("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), rapiusers.MaxUsers)
 	}
 	return names, nil
 }
@@ -112,7 +112,7 @@ func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]
 	hashes := make([]cluster.Secret, len(users))
 	for i, u := range users {
 		if ctx.Err() != nil {
-			return nil, &core.ExitError{Code: core.ExitFailed, Text: "Interrupted; nothing was changed."}
+			return nil, &console.ExitError{Code: console.ExitFailed, Text: "Interrupted; nothing was changed."}
 		}
 
 		progress.SetStatus(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))

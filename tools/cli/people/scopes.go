@@ -21,7 +21,7 @@ import (
 // newest map.
 func listRootAccess(ctx context.Context, a *core.App, node string, format console.Format) error {
 	if node == "" {
-		return core.UsageErrorf("--node: the name is empty")
+		return console.UsageErrorf("--node: the name is empty")
 	}
 
 	path := "/2/nodes/" + url.PathEscape(node) + "/root-access"

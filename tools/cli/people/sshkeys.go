@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/sshkeys"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // MaxPublicKeys limits the size of a file with public SSH keys.
@@ -37,7 +38,7 @@ func readSSHKeys(a *core.App, args []string) (keys []personKey, err error) {
 		for _, k := range list {
 			key, err := makePersonKey(k)
 			if err != nil {
-				return nil, core.UsageErrorf("%s, line %d: %v", source, k.Line, err)
+				return nil, console.UsageErrorf("%s, line %d: %v", source, k.Line, err)
 			}
 
 			if pubkeys.IsEmergencyComment(k.Comment) {
@@ -68,11 +69,11 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 	keys, err = pubkeys.Parse(in.Data)
 	switch {
 	case errors.Is(err, pubkeys.ErrPrivate):
-		err = core.UsageErrorf("%s is a private key, which must stay with its owner. Give the public one%s", source, formatPublicKeyHint(in.Path))
+		err = console.UsageErrorf("%s is a private key, which must stay with its owner. Give the public one%s", source, formatPublicKeyHint(in.Path))
 	case errors.As(err, new(*pubkeys.LineError)):
-		err = core.UsageErrorf("%s, %v", source, err)
+		err = console.UsageErrorf("%s, %v", source, err)
 	case err != nil:
-		err = core.UsageErrorf("%s: %v", source, err)
+		err = console.UsageErrorf("%s: %v", source, err)
 	}
 	return keys, source, err
 }
@@ -113,7 +114,7 @@ func collectKeyOptions(keys []personKey) (all cluster.OptionsByKey, err error) {
 	}
 	for _, k := range keys {
 		if all.Find(k.SSHKey) != k.options {
-			return nil, core.UsageErrorf("The SSH key %s is given twice, with different options", k.Fingerprint())
+			return nil, console.UsageErrorf("The SSH key %s is given twice, with different options", k.Fingerprint())
 		}
 	}
 	return all, nil

@@ -163,7 +163,7 @@ func setUser(a *core.App, cmd *cobra.Command, u wire.User, p cluster.Permission,
 
 	hash, err := rapiusers.HashPassword(password)
 	if err != nil {
-		return &core.ExitError{Code: core.ExitFailed, Text: err.Error()}
+		return &console.ExitError{Code: console.ExitFailed, Text: err.Error()}
 	}
 
 	body := wire.UserSet{Permission: p, Hash: hash.Reveal()}
@@ -196,7 +196,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 
 	in, ok := a.OpenInput().(*console.Keyboard)
 	if !ok {
-		return nil, core.UsageErrorf("standard input is not a terminal, " +
+		return nil, console.UsageErrorf("standard input is not a terminal, " +
 			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")
 	}
 
@@ -212,7 +212,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 	defer clear(again)
 
 	if !bytes.Equal(once, again) {
-		return nil, &core.ExitError{Code: core.ExitFailed, Text: "The passwords differ; nothing was changed."}
+		return nil, &console.ExitError{Code: console.ExitFailed, Text: "The passwords differ; nothing was changed."}
 	}
 	return once, nil
 }
@@ -232,7 +232,7 @@ func obtainPassword(a *core.App, file string) ([]byte, error) {
 
 	password, err := passwordIn(text)
 	if err != nil {
-		return nil, &core.ExitError{Code: core.ExitFailed, Text: file + ": " + err.Error()}
+		return nil, &console.ExitError{Code: console.ExitFailed, Text: file + ": " + err.Error()}
 	}
 
 	if len(bytes.TrimSpace(password)) < len(password) {

@@ -54,9 +54,9 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 
 			switch {
 			case args[0] == "":
-				return core.UsageErrorf("The name of the file is empty")
+				return console.UsageErrorf("The name of the file is empty")
 			case verify && sealedKey:
-				return core.UsageErrorf("Give either --verify or --sealed-key")
+				return console.UsageErrorf("Give either --verify or --sealed-key")
 			case verify:
 				return verifyBackup(cmd.Context(), a, args[0], f, cmd.InOrStdin())
 			case sealedKey:
@@ -201,7 +201,7 @@ func printSealedKey(a *core.App, path string, stdin io.Reader) error {
 
 	in := bufio.NewReader(file)
 	if start, _ := in.Peek(in.Size()); core.IsPGP(string(start)) {
-		return core.UsageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
+		return console.UsageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
 	}
 
 	message, err := backup.OpenPGPMessage(in)
@@ -216,7 +216,7 @@ func printSealedKey(a *core.App, path string, stdin io.Reader) error {
 // appears atomically, so a partly written file is never visible at that path.
 func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return core.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)
+		return console.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)
 	}
 
 	temp := atomicfile.TempName(path)

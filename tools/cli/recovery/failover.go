@@ -103,7 +103,7 @@ func convertToGanetiError(a *core.App, err error, to string) error {
 // that check: a former master that was cut off from the cluster is still the master in its own map.
 func mayTakeOver(ctx context.Context, a *core.App) error {
 	if a.Client.IsRemote() {
-		return core.UsageErrorf("over the remote API, say which candidate shall be master: --to NODE")
+		return console.UsageErrorf("over the remote API, say which candidate shall be master: --to NODE")
 	}
 
 	s, err := a.Client.FetchNodeStatus(ctx)
@@ -132,7 +132,7 @@ func NewMasterPingCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var i wire.Info
 			if err := a.Client.Get(cmd.Context(), "/2/info", &i); err != nil || !i.Rolekey.Ready {
-				return &core.ExitError{Code: core.ExitFailed, Text: ""}
+				return &console.ExitError{Code: console.ExitFailed, Text: ""}
 			}
 			return nil
 		},

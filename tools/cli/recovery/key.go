@@ -22,6 +22,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/cli/jobresult"
+	"rolekey/tools/console"
 )
 
 // newKeyFlags are the flags of gnt-cluster recovery-key new.
@@ -67,10 +68,10 @@ func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
 
 func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reader) error {
 	if len(f.recipients) == 0 {
-		return core.UsageErrorf("Give --recovery-recipient: the public key of someone who can recover the cluster")
+		return console.UsageErrorf("Give --recovery-recipient: the public key of someone who can recover the cluster")
 	}
 	if !f.yes && (f.UsesStdin() || slices.ContainsFunc(f.recipients, core.NamesStdin)) {
-		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
+		return console.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
 	to, err := core.ReadRecipientKeys("recovery-recipient", f.recipients, in, a.Now())
@@ -91,7 +92,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 
 	made, err := pki.NewRecovery(status.Cluster, to.ListTexts())
 	if err != nil {
-		return core.UsageErrorf("%v", err)
+		return console.UsageErrorf("%v", err)
 	}
 
 	next := rpc.RecoveryKeysRequest{
@@ -117,7 +118,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 		if err := os.Remove(path); err != nil {
 			a.PrintWarning("The new key is useless, but its file could not be removed: %v", err)
 		}
-		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the old recovery key remains."}
+		return &console.ExitError{Code: console.ExitDeclined, Text: "Aborted: the old recovery key remains."}
 	}
 
 	return putRecoveryKey(ctx, a, next, old)
@@ -127,7 +128,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 // content. It fails if the path already exists.
 func storeKey(path string, text []byte) error {
 	if _, err := os.Lstat(path); err == nil {
-		return core.UsageErrorf("%s exists", path)
+		return console.UsageErrorf("%s exists", path)
 	}
 
 	if err := atomicfile.Write(path, text, atomicfile.Durable(0o600)); err != nil {

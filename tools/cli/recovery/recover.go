@@ -21,6 +21,7 @@ import (
 	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 // recoverFlags are the flags of gnt-cluster recover.
@@ -52,10 +53,10 @@ func NewRecoverCommand(a *core.App) *cobra.Command {
 
 func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Reader) error {
 	if !f.dryRun && len(f.Keys) == 0 {
-		return core.UsageErrorf("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
+		return console.UsageErrorf("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
 	}
 	if f.UsesStdin() && !f.yes && !f.dryRun {
-		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
+		return console.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
 	keys, err := core.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
@@ -90,7 +91,7 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	}
 
 	if !f.yes && !a.AskQuestion(in, "Is a majority of the voters lost for good, and is nobody recovering the cluster on another node?") {
-		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: nothing was changed."}
+		return &console.ExitError{Code: console.ExitDeclined, Text: "Aborted: nothing was changed."}
 	}
 
 	var done rpc.RecoverReply
@@ -142,7 +143,7 @@ func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply)
 	if err := printRecovered(a, "The cluster is recovered", r); err != nil {
 		return err
 	}
-	return &core.ExitError{Code: core.ExitPending, Text: "Not all nodes that answered follow the recovered cluster; gnt-cluster status says what to do."}
+	return &console.ExitError{Code: console.ExitPending, Text: "Not all nodes that answered follow the recovered cluster; gnt-cluster status says what to do."}
 }
 
 // printRecovered prints the result of a recovery or a restore.

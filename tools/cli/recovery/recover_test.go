@@ -20,6 +20,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 )
 
 func recoveryKeys(t *testing.T, n int) ([]ed25519.PrivateKey, candmap.Recovery) {
@@ -96,8 +97,8 @@ func TestRecoverWaitsForFollowers(t *testing.T) {
 	plan := rpc.RecoverReply{Nodes: []rpc.RecoverNode{{Name: "node2", Version: old}, {Name: "node3", Version: old}, {Name: "node4"}}}
 	var done rpc.RecoverReply
 	done.Node, done.Version = "node1", cluster.Version{Epoch: 2, Version: 1}
-	exit, _ := errors.AsType[*core.ExitError](awaitMasterRole(ctx, a, plan, done))
-	if exit == nil || exit.Code != core.ExitPending {
+	exit, _ := errors.AsType[*console.ExitError](awaitMasterRole(ctx, a, plan, done))
+	if exit == nil || exit.Code != console.ExitPending {
 		t.Errorf("it ends with %v", exit)
 	}
 	for text, want := range map[string]bool{"node2": false, "node3": true, "node4": false, "works again": false} {

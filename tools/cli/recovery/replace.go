@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"rolekey/internal/input/recipients"
-	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // checkReplaceable refuses to write a backup over a file that the user has probably named by mistake.
@@ -16,7 +16,7 @@ func checkReplaceable(path string, hasIdentity bool) error {
 		// There is no regular file to protect. If the path is unusable, writeWhole reports that.
 		return nil
 	case hasIdentity:
-		return core.UsageErrorf("%s exists, and was not replaced. To check it, add --verify. To replace it, leave out --identity", path)
+		return console.UsageErrorf("%s exists, and was not replaced. To check it, add --verify. To replace it, leave out --identity", path)
 	case info.Size() > recipients.MaxText:
 		return nil
 	}
@@ -31,7 +31,7 @@ func checkReplaceable(path string, hasIdentity bool) error {
 	// are ASCII-armored.
 	isBackup := bytes.HasPrefix(data, []byte("age-encryption.org/"))
 	if !isBackup && recipients.HoldsKey(data) {
-		return core.UsageErrorf("%s holds a key, and was not replaced. Name another file for the backup, and give --recipient once for each key", path)
+		return console.UsageErrorf("%s holds a key, and was not replaced. Name another file for the backup, and give --recipient once for each key", path)
 	}
 	return nil
 }

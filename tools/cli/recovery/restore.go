@@ -24,6 +24,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/cli/clusterwide"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // restoreFlags are the flags of gnt-cluster restore.
@@ -70,9 +71,9 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags, in io.Reader) error {
 	switch {
 	case f.noRecovery == (len(f.Keys) > 0):
-		return core.UsageErrorf("Give either --recovery-key, or --no-recovery-key if the cluster has none")
+		return console.UsageErrorf("Give either --recovery-key, or --no-recovery-key if the cluster has none")
 	case !f.yes && !f.dryRun && (path == "-" || f.UsesStdin()):
-		return core.UsageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
+		return console.UsageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 
 	d, err := core.NewDecrypter(ctx, a, f.KeyFlags, in, path)
@@ -109,7 +110,7 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 	case !plan.Restore.Interrupted:
 		printRestore(a, a.PrintResult, b.Header, plan)
 		if !f.yes && !a.AskQuestion(in, "Are all candidates of the cluster lost, and may all changes after the backup be lost, too?") {
-			return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the cluster is not restored."}
+			return &console.ExitError{Code: console.ExitDeclined, Text: "Aborted: the cluster is not restored."}
 		}
 	}
 
@@ -371,7 +372,7 @@ func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error
 
 	switch {
 	case len(r.NotFollowing) > 0:
-		return &core.ExitError{Code: core.ExitPending, Text: "Nothing was changed. Not all nodes would follow the restored cluster."}
+		return &console.ExitError{Code: console.ExitPending, Text: "Nothing was changed. Not all nodes would follow the restored cluster."}
 	case len(r.Confirmed) == 0 || len(r.Newer) > 0:
 		printf("Nothing was changed. The backup can be restored, but it is not known whether its people and nodes are current.")
 	default:
@@ -397,7 +398,7 @@ func finishRestore(ctx context.Context, a *core.App, done rpc.RecoverReply) erro
 	}
 	err := printRecovered(a, "The cluster is restored", done)
 	if err == nil && len(r.NotFollowing) > 0 {
-		err = &core.ExitError{Code: core.ExitPending, Text: "Not all nodes that answered follow the restored cluster."}
+		err = &console.ExitError{Code: console.ExitPending, Text: "Not all nodes that answered follow the restored cluster."}
 	}
 	return err
 }

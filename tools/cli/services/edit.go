@@ -102,8 +102,8 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 	}
 
 	if cluster.CodeOf(err) == cluster.CodeConflict {
-		return &core.ExitError{
-			Code: core.ExitFailed,
+		return &console.ExitError{
+			Code: console.ExitFailed,
 			Text: fmt.Sprintf("Somebody else changed the grants meanwhile, so yours are not applied. "+
 				"Your text is in %s. To compare: gnt-cluster grants show | diff %s -", e.path, e.path),
 		}
@@ -150,7 +150,7 @@ func editUntilApplied(ctx context.Context, a *core.App, e *editSession, yes bool
 
 		core.PrintError(a.Err, err)
 		if a.RequireConfirmation("Edit the text again?") != nil {
-			return &core.ExitError{Code: core.ExitFailed, Text: "Nothing was changed."}
+			return &console.ExitError{Code: console.ExitFailed, Text: "Nothing was changed."}
 		}
 	}
 }
@@ -158,7 +158,7 @@ func editUntilApplied(ctx context.Context, a *core.App, e *editSession, yes bool
 // isCorrectable reports whether the user might fix err by editing the grant definitions again.
 func isCorrectable(err error) bool {
 	code := cluster.CodeOf(err)
-	return code == cluster.CodeBadFormat || code == cluster.CodeTooLarge || errors.As(err, new(core.UsageError))
+	return code == cluster.CodeBadFormat || code == cluster.CodeTooLarge || errors.As(err, new(console.UsageError))
 }
 
 // applyEdited shows what the edited grant definitions would change, asks for confirmation, and applies
@@ -205,7 +205,7 @@ var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 func runEditor(ctx context.Context, a *core.App, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
 	if _, typed := a.OpenInput().(*console.Keyboard); a.In == nil && !typed && editor == "" {
-		return core.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
+		return console.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
 
 	for i := 0; editor == "" && i < len(editors); i++ {
@@ -214,7 +214,7 @@ func runEditor(ctx context.Context, a *core.App, path string) error {
 		}
 	}
 	if editor == "" {
-		return core.UsageErrorf("There is no editor: set EDITOR, or use gnt-cluster grants apply FILE")
+		return console.UsageErrorf("There is no editor: set EDITOR, or use gnt-cluster grants apply FILE")
 	}
 
 	// Ignore cancellation of ctx. Ctrl-C is meant for the editor, which must not be killed while it has
@@ -225,7 +225,7 @@ func runEditor(ctx context.Context, a *core.App, path string) error {
 		cmd.Stdin = os.Stdin
 	}
 	if err := cmd.Run(); err != nil {
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("The editor %s has failed: %v", editor, err)}
+		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("The editor %s has failed: %v", editor, err)}
 	}
 	return nil
 }

@@ -49,13 +49,13 @@ func newFetchCommand(a *core.App) *cobra.Command {
 func checkFetch(a *core.App, grant, dir string, kubectl bool) error {
 	switch err := grants.CheckName(grant); {
 	case err != nil:
-		return core.UsageErrorf("grant: %v", err)
+		return console.UsageErrorf("grant: %v", err)
 	case dir == "" && !kubectl:
-		return core.UsageErrorf("Give --dir DIR or --kubectl")
+		return console.UsageErrorf("Give --dir DIR or --kubectl")
 	case kubectl && a.AsJSON:
-		return core.UsageErrorf("--kubectl prints JSON of its own: leave --json out")
+		return console.UsageErrorf("--kubectl prints JSON of its own: leave --json out")
 	case !a.Client.IsRemote():
-		return core.UsageErrorf("This command needs your administrator's certificate, " +
+		return console.UsageErrorf("This command needs your administrator's certificate, " +
 			"even if you are root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
 	}
 	return nil

@@ -76,10 +76,10 @@ func readGrants(a *core.App, path string) (string, error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		// Empty input may come from a pipe whose first command failed, so do not treat it as "remove
 		// all grants".
-		return "", core.UsageErrorf("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
+		return "", console.UsageErrorf("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
 	}
 	if _, err := grants.Parse(name, string(text)); err != nil {
-		return "", core.UsageErrorf("%v", err)
+		return "", console.UsageErrorf("%v", err)
 	}
 	return string(text), nil
 }

@@ -64,7 +64,7 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 func (k valueKind) checkSize(value []byte) error {
 	switch {
 	case len(value) == 0:
-		return core.UsageErrorf("The %s is empty; nothing was changed.", k.word)
+		return console.UsageErrorf("The %s is empty; nothing was changed.", k.word)
 	case len(value) > grants.MaxValue:
 		return k.refuseSize()
 	}
@@ -72,14 +72,14 @@ func (k valueKind) checkSize(value []byte) error {
 }
 
 func (k valueKind) refuseSize() error {
-	return core.UsageErrorf("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
+	return console.UsageErrorf("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
 }
 
 // decodeFile converts text to UTF-8 with Unix line endings.
 func decodeFile(value []byte) ([]byte, error) {
 	text, err := usertext.Decode(value)
 	if err != nil {
-		return nil, core.UsageErrorf("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
+		return nil, console.UsageErrorf("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
 	}
 	return text, nil
 }
@@ -89,7 +89,7 @@ func decodeFile(value []byte) ([]byte, error) {
 // binary key it is part of the data.
 func trimSecret(a *core.App, value []byte) ([]byte, error) {
 	if usertext.HasByteOrderMark(value) {
-		return nil, core.UsageErrorf("The secret begins with a byte order mark, " +
+		return nil, console.UsageErrorf("The secret begins with a byte order mark, " +
 			"which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
 	}
 
@@ -118,7 +118,7 @@ func promptSecret(a *core.App, in *console.Keyboard, name string) ([]byte, error
 		return nil, err
 	case len(value) >= maxTyped:
 		clear(value)
-		return nil, core.UsageErrorf("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
+		return nil, console.UsageErrorf("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
 	}
 	return value, cmp.Or(a.Client.CheckSendable(value), secretValue.checkSize(value))
 }

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // The environment variable and API versions of kubectl's credential plugin protocol.
@@ -42,10 +43,10 @@ func chooseExecVersion(info string) (string, error) {
 	}
 	var asked ExecCredential
 	if err := json.Unmarshal([]byte(info), &asked); err != nil {
-		return "", core.UsageErrorf("$%s is no ExecCredential", execInfoVariable)
+		return "", console.UsageErrorf("$%s is no ExecCredential", execInfoVariable)
 	}
 	if asked.APIVersion != execV1 && asked.APIVersion != execV1Beta1 {
-		return "", core.UsageErrorf("The kubeconfig has apiVersion %.80q for this command: want %s or %s", asked.APIVersion, execV1, execV1Beta1)
+		return "", console.UsageErrorf("The kubeconfig has apiVersion %.80q for this command: want %s or %s", asked.APIVersion, execV1, execV1Beta1)
 	}
 	return asked.APIVersion, nil
 }

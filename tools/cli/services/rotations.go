@@ -62,5 +62,5 @@ func checkRotations(list []wire.AuthorityStatus) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return &core.ExitError{Code: core.ExitFailed, Text: "The rotation of these authorities must not wait any longer: " + strings.Join(names, ", ")}
+	return &console.ExitError{Code: console.ExitFailed, Text: "The rotation of these authorities must not wait any longer: " + strings.Join(names, ", ")}
 }

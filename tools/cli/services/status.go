@@ -40,7 +40,7 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 				if wrong == 1 && a.IsInteractive() {
 					text = "1 node does not have what it should have."
 				}
-				err = &core.ExitError{Code: core.ExitFailed, Text: text}
+				err = &console.ExitError{Code: console.ExitFailed, Text: text}
 			}
 			return cmp.Or(err, checkRotations(got.Authorities))
 		},

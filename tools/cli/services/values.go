@@ -38,7 +38,7 @@ var fileValue = valueKind{
 // buildPath validates name and returns the API path of the secret or file with that name.
 func (k valueKind) buildPath(name string) (string, error) {
 	if err := grants.CheckName(name); err != nil {
-		return "", core.UsageErrorf("%s", err.Error())
+		return "", console.UsageErrorf("%s", err.Error())
 	}
 	return "/2/grants/values/" + k.word + "/" + url.PathEscape(name), nil
 }

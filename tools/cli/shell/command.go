@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // CommandReport is the JSON output of "gnt-cluster command".
@@ -73,7 +74,7 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 				err = a.PrintJSON(report)
 			}
 			if err == nil && failed > 0 {
-				err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("The command failed on %d of %d node(s)", failed, len(work))}
+				err = &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("The command failed on %d of %d node(s)", failed, len(work))}
 			}
 			return err
 		},

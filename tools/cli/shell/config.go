@@ -18,6 +18,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/sshkeys"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // sshConfig holds the data from which "gnt-cluster ssh-config" generates a workstation's SSH client
@@ -45,7 +46,7 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("user") && !readiness.IsAccountName(c.user) {
-				return core.UsageErrorf("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
+				return console.UsageErrorf("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
 			}
 
 			got, isFromRoster, err := a.FetchSSHHosts(cmd.Context())

@@ -18,6 +18,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // copyReport is the JSON output of "gnt-cluster copyfile".
@@ -67,7 +68,7 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 				err = a.PrintJSON(report)
 			}
 			if err == nil && failed > 0 {
-				err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%s was not copied to %d of %d node(s)", file.path, failed, len(report.Results))}
+				err = &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("%s was not copied to %d of %d node(s)", file.path, failed, len(report.Results))}
 			}
 			return err
 		},
@@ -145,7 +146,7 @@ type copyFile struct {
 // regular files, and files in Rolekey's state directory, which holds this node's keys.
 func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	if !filepath.IsAbs(path) {
-		return nil, core.UsageErrorf("%s: want an absolute path, because it must be the same on all nodes", path)
+		return nil, console.UsageErrorf("%s: want an absolute path, because it must be the same on all nodes", path)
 	}
 
 	path = filepath.Clean(path)

@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/console"
 )
 
 // Default and maximum for --parallel, the number of nodes to which a command connects at once.
@@ -35,11 +36,11 @@ func (t *sshTargets) addFlags(f *pflag.FlagSet, action string) {
 
 func (t *sshTargets) checkFlags() error {
 	if t.parallel < 1 || t.parallel > maxParallel {
-		return core.UsageErrorf("--parallel %d: want 1 to %d", t.parallel, maxParallel)
+		return console.UsageErrorf("--parallel %d: want 1 to %d", t.parallel, maxParallel)
 	}
 	for _, tag := range t.tags {
 		if err := cluster.CheckTag(tag); err != nil {
-			return core.UsageErrorf("--tag: %v", err)
+			return console.UsageErrorf("--tag: %v", err)
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/adopt"
 	"rolekey/tools/ganeti/host"
@@ -97,7 +98,7 @@ func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFl
 	report := adoptionJSON{Plan: plan, DryRun: f.dryRun}
 	if len(plan.Problems) > 0 {
 		a.printProblems(plan.Problems)
-		return a.endAdoption(report, &exitError{cli.ExitFailed, "Failure: Ganeti cannot be adopted like this. Nothing was changed."})
+		return a.endAdoption(report, &console.ExitError{Code: console.ExitFailed, Text: "Failure: Ganeti cannot be adopted like this. Nothing was changed."})
 	}
 	if f.dryRun {
 		return a.endAdoption(report, nil)
@@ -125,7 +126,7 @@ func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report 
 
 	a.showAdoptionResult(result)
 	if len(result.Open) > 0 {
-		err = &exitError{cli.ExitPending, "Ganeti is adopted, but the points above are open. See rolekey cluster verify."}
+		err = &console.ExitError{Code: console.ExitPending, Text: "Ganeti is adopted, but the points above are open. See rolekey cluster verify."}
 	}
 	return a.endAdoption(report, err)
 }
@@ -133,7 +134,7 @@ func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report 
 // explainUnfinished prints err, the reason why the adoption stopped partway. It returns an error that
 // carries the exit code and tells the user how to continue.
 func (a *app) explainUnfinished(err error) error {
-	code := cli.ExitFailed
+	code := console.ExitFailed
 	if refused := (*adopt.RefusedError)(nil); errors.As(err, &refused) {
 		a.printProblems(refused.Problems)
 		if refused.Cleanup != nil {
@@ -142,7 +143,7 @@ func (a *app) explainUnfinished(err error) error {
 	} else {
 		code = cli.Report(a.err, err)
 	}
-	return &exitError{code, "The adoption is not finished. Run the command again; rolekey ganeti release reverses it."}
+	return &console.ExitError{Code: code, Text: "The adoption is not finished. Run the command again; rolekey ganeti release reverses it."}
 }
 
 func (a *app) endAdoption(report adoptionJSON, err error) error {

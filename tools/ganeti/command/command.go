@@ -1,5 +1,5 @@
 // Package command implements the command line of "rolekey ganeti". Results go to standard output, and
-// everything else to standard error. The exit codes are defined in package cli.
+// everything else to standard error. The exit codes are defined in package console.
 //
 // In the messages of these commands, gnt-cluster, gnt-node and gnt-job refer to Ganeti's programs, not
 // to Rolekey's programs of the same names.
@@ -9,11 +9,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -22,7 +20,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
-	"rolekey/tools/cli"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
 	"rolekey/tools/help"
@@ -106,7 +103,7 @@ func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	cmd.SetOut(a.err)
-	return errors.Join(cmd.Help(), &exitError{cli.ExitFailed, ""})
+	return errors.Join(cmd.Help(), &console.ExitError{Code: console.ExitFailed, Text: ""})
 }
 
 // checkOptions rejects options that would otherwise be silently ignored. It also resolves --root or
@@ -115,10 +112,7 @@ func (a *app) checkOptions(cmd *cobra.Command) (err error) {
 	if err := help.CheckOptions(cmd, a.args); err != nil {
 		return usageErrorf("%v", err)
 	}
-	if root := cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")); root != "" {
-		if a.layout.Root, err = filepath.Abs(root); err != nil {
-			return fmt.Errorf("find root directory: %w", err)
-		}
-	}
-	return nil
+
+	a.layout, err = paths.NewLayout(cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")))
+	return err
 }

@@ -7,35 +7,26 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/help"
 )
 
-// exitError is an error that sets the command's exit code. text is empty if the message has already
-// been printed.
-type exitError struct {
-	code int
-	text string
-}
-
-// Error implements error.
-func (e *exitError) Error() string { return e.text }
-
 // usageErrorf returns an error that reports an invalid command line.
 func usageErrorf(format string, args ...any) error {
-	return &exitError{cli.ExitFailed, fmt.Sprintf(format, args...)}
+	return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf(format, args...)}
 }
 
 // reportError prints why a command failed and returns its exit code. For a cluster.Error, it prints the
 // hint and chooses the exit code as Rolekey's other programs do.
 func (a *app) reportError(err error) int {
-	var exit *exitError
+	var exit *console.ExitError
 	if !errors.As(err, &exit) {
 		return cli.Report(a.err, err)
 	}
-	if exit.text != "" {
-		fmt.Fprintln(a.err, exit.text)
+	if exit.Text != "" {
+		fmt.Fprintln(a.err, exit.Text)
 	}
-	return exit.code
+	return exit.Code
 }
 
 // refuseArgs is the argument validator for commands that take no arguments.

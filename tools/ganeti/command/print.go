@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
-	"rolekey/tools/cli"
 	"rolekey/tools/console"
 )
 
@@ -49,14 +47,9 @@ func (a *app) printJSON(v any) error {
 
 // requireConfirmation asks a question on standard error. Every answer except y or yes means no.
 func (a *app) requireConfirmation(question string) error {
-	fmt.Fprintf(a.err, "%s\ny/[n]: ", question)
-	line, err := bufio.NewReader(io.LimitReader(a.in, 1<<10)).ReadString('\n')
-	if err != nil {
-		fmt.Fprintln(a.err)
+	if !console.AskQuestion(a.in, a.err, question) {
+		return console.ErrDeclined
 	}
-	line = strings.ToLower(strings.TrimSpace(line))
-	if line == "y" || line == "yes" {
-		return nil
-	}
-	return &exitError{cli.ExitDeclined, "Declined; nothing was changed."}
+
+	return nil
 }

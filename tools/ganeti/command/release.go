@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/tools/cli"
 	"rolekey/tools/client"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/release"
@@ -108,7 +108,7 @@ func (a *app) reportUnreleased(open []release.Open, again string) error {
 		}
 	}
 	a.printWarning("The release is not complete. When that is corrected, run on Ganeti's master:\n  %s", again)
-	return &exitError{cli.ExitPending, ""}
+	return &console.ExitError{Code: console.ExitPending, Text: ""}
 }
 
 // formatReleaseCommand returns the shell command that reruns an incomplete "rolekey ganeti release".

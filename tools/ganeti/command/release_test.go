@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/safetext"
-	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti/release"
 )
 
@@ -14,7 +14,7 @@ func TestReleaseRefusesAnUnusableIdentity(t *testing.T) {
 	for _, identity := range []string{"", t.TempDir()} {
 		var out strings.Builder
 		code := Run(t.Context(), []string{"release", "--root", t.TempDir(), "--identity", identity}, strings.NewReader(""), &out, &out)
-		if code != cli.ExitFailed || !strings.Contains(out.String(), "--identity") {
+		if code != console.ExitFailed || !strings.Contains(out.String(), "--identity") {
 			t.Errorf("--identity %q: exit code %d: %s", identity, code, &out)
 		}
 	}
@@ -25,7 +25,7 @@ func TestReleaseNamesWhatIsOpen(t *testing.T) {
 	a := &app{err: &safetext.Writer{Out: &out}}
 	code := a.reportError(a.reportUnreleased([]release.Open{{Node: "node2", Text: "no\nroute\x1b[2J", Remedy: "start it"}}, "AGAIN"))
 	text := out.String()
-	if code != cli.ExitPending || !strings.Contains(text, "node2") || !strings.Contains(text, "start it") || !strings.HasSuffix(text, "  AGAIN\n") {
+	if code != console.ExitPending || !strings.Contains(text, "node2") || !strings.Contains(text, "start it") || !strings.HasSuffix(text, "  AGAIN\n") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
 	if strings.Contains(text, "\nroute") || strings.Contains(text, "\x1b") {

@@ -12,7 +12,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/tools/cli"
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
@@ -107,9 +106,9 @@ func (a *app) printStatus(r status.Report, self cluster.Name) error {
 	case out.OK:
 		return nil
 	case slices.ContainsFunc(r.Findings, isKnownError):
-		return &exitError{cli.ExitFailed, ""}
+		return &console.ExitError{Code: console.ExitFailed, Text: ""}
 	}
-	return &exitError{cli.ExitPending, ""}
+	return &console.ExitError{Code: console.ExitPending, Text: ""}
 }
 
 func isKnownError(f finding.Finding) bool {

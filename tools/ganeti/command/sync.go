@@ -12,7 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/tools/cli"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/host"
 	"rolekey/tools/ganeti/rolesync"
@@ -66,16 +66,16 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 	case s.timer && s.node.ReadInstalled() == "":
 		// "rolekey ganeti adopt" has enabled the systemd timer that runs this command, but has not set
 		// up this node yet. So there are no roles to copy.
-		return s.reportOpen(cli.ExitPending)
+		return s.reportOpen(console.ExitPending)
 	case errors.Is(err, host.ErrNoGaneti) && (s.hook || s.timer): // Ganeti has removed this node
-		return s.reportOpen(cli.ExitPending)
+		return s.reportOpen(console.ExitPending)
 	case err != nil:
 		return err
 	case s.hook && s.node.Self != s.node.Master:
 		return nil
 	case !s.acceptOlder && !s.node.CopiesRoles(ctx):
 		s.printUnlessAutomatic("No role is copied on this node. That is done on Ganeti's master, %s.", s.node.Master)
-		return s.reportOpen(cli.ExitPending)
+		return s.reportOpen(console.ExitPending)
 	case s.dryRun:
 		return s.previewPass(ctx)
 	}
@@ -128,7 +128,7 @@ func (s *syncRun) runPass(ctx context.Context) error {
 		// systemd does not start the service again.
 		s.addFailure(pinsFailed, s.node.RefreshPins(ctx))
 	}
-	return s.reportOpen(cli.ExitPending)
+	return s.reportOpen(console.ExitPending)
 }
 
 func (s *syncRun) printChanges(r rolesync.Result) {
@@ -187,7 +187,7 @@ func (s *syncRun) previewPass(ctx context.Context) error {
 	} else if !p.TakesRoles() && len(p.Removed)+len(p.Promote)+len(p.PromoteLast)+len(p.Blocked) == 0 {
 		s.printData("No role differs.")
 	}
-	return s.reportOpen(cli.ExitPending)
+	return s.reportOpen(console.ExitPending)
 }
 
 func (s *syncRun) previewMove(p rolesync.Plan) {
@@ -216,9 +216,9 @@ func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err err
 	}
 
 	if code == cluster.CodeNoQuorum {
-		return s.reportOpen(cli.ExitNoQuorum)
+		return s.reportOpen(console.ExitNoQuorum)
 	}
-	return s.reportOpen(cli.ExitPending)
+	return s.reportOpen(console.ExitPending)
 }
 
 func (s *syncRun) addIgnored(ctx context.Context, why string) {
@@ -281,7 +281,7 @@ func (s *syncRun) reportOpen(code int) error {
 	if len(s.open) == 0 {
 		return nil
 	}
-	return &exitError{code, "Rolekey: " + safetext.Line(strings.Join(s.open, " | "))}
+	return &console.ExitError{Code: code, Text: "Rolekey: " + safetext.Line(strings.Join(s.open, " | "))}
 }
 
 // printNodes prints one line for each node, inserting the node's name into the format string. When the
