@@ -60,7 +60,7 @@ func (c recheck) explainFailure(f *verify.Finding) string {
 	before, after := c.before[findTopic(f)], c.after[findTopic(f)]
 	isNew := func(cause string) bool { return !slices.Contains(before, cause) }
 	mayHide := func(e *verify.Finding) bool {
-		return e.Row.Name == f.Row.Name || (f.Node.IsZero() && e.Row.Code == verify.CodeNodeRPC)
+		return e.Row.Name == f.Row.Name || (f.Node.IsZero() && e.Row.Code == wire.CodeNodeRPC)
 	}
 	switch {
 	case slices.Contains(after, f.Stored.Text):

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/textform"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/verify"
@@ -165,7 +166,7 @@ func TestRepairDryRun(t *testing.T) {
 // TestRepairNeedsItsEffect: a fault that stays, or whose node stops answering, is not repaired.
 func TestRepairNeedsItsEffect(t *testing.T) {
 	silent := makeFault(4, "ERROR", verify.RepairNone)
-	silent.Row.Code = verify.CodeNodeRPC
+	silent.Row.Code = wire.CodeNodeRPC
 	silent.Stored = silent.Row.AsFinding()
 	for _, kind := range []verify.Repair{verify.RepairPush, verify.RepairNode, verify.RepairKeys, verify.RepairPool} {
 		f := makeFault(4, "ERROR", kind)

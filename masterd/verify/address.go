@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -20,15 +21,15 @@ func (c *check) checkAddress() {
 		got := a.MasterAddress
 		switch master := n.UUID == c.held.Master; {
 		case got == nil && master:
-			c.reportNode(n, CodeNodeNet, "the master node does not know the cluster address %s yet", want.Address)
+			c.reportNode(n, wire.CodeNodeNet, "the master node does not know the cluster address %s yet", want.Address)
 		case got == nil:
 		case got.Problem != "":
-			c.reportNode(n, CodeNodeNet, "cluster address: %s", got.Problem).
+			c.reportNode(n, wire.CodeNodeNet, "cluster address: %s", got.Problem).
 				setCause("cannot manage the cluster address", got.Problem)
 		case master && (!got.Held || got.Address != want.Address.String() || got.Netdev != want.Netdev):
-			c.reportNode(n, CodeNodeNet, "the master node does not have the cluster address %s on %s", want.Address, want.Netdev)
+			c.reportNode(n, wire.CodeNodeNet, "the master node does not have the cluster address %s on %s", want.Address, want.Netdev)
 		case !master && got.Held:
-			c.reportNode(n, CodeNodeNet, "has the cluster address %s, although it is not the master", got.Address)
+			c.reportNode(n, wire.CodeNodeNet, "has the cluster address %s, although it is not the master", got.Address)
 		}
 	})
 }

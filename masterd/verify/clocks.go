@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -78,13 +79,13 @@ func (c *check) checkClocks() {
 		}
 
 		if len(shared.Subjects) == 0 {
-			c.addFinding(severity, CodeNodeTime, "cluster", "", shared.Text).setRemedies(RepairNone, shared.Remedies...)
+			c.addFinding(severity, wire.CodeNodeTime, "cluster", "", shared.Text).setRemedies(RepairNone, shared.Remedies...)
 			continue
 		}
 
 		about := shared.Subjects[0]
 		text := c.describeDivergence(c.s.NodeByName(cluster.Name(about.Name))) + "; " + about.Detail
-		c.addFinding(severity, CodeNodeTime, "node", about.Name, text).setCause(shared.Text, about.Detail).setRemedies(RepairNone, shared.Remedies...)
+		c.addFinding(severity, wire.CodeNodeTime, "node", about.Name, text).setCause(shared.Text, about.Detail).setRemedies(RepairNone, shared.Remedies...)
 	}
 }
 

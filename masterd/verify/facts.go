@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -39,7 +40,7 @@ func (c *check) checkFacts() {
 		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 {
 			// Report only the first failed write, since the disk is the cause of all of them.
-			c.reportNode(n, CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).
+			c.reportNode(n, wire.CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).
 				setCondition(health.CannotStore).
 				setCause("cannot save the candidate map, and would use an older one after a restart", f.Unsaved[0]).
 				setRemedy(RepairNone, diskRemedy, n.Name)
@@ -51,14 +52,14 @@ func (c *check) checkFacts() {
 				// because the ssh configuration refers to that key.
 				break
 			}
-			c.reportNode(n, CodeNodeSSH, "%s", d).setCheck(state.CheckDerivedFiles).
+			c.reportNode(n, wire.CodeNodeSSH, "%s", d).setCheck(state.CheckDerivedFiles).
 				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
 
 		for _, p := range f.Plain {
 			if len(f.Derived) == 0 && !c.keyless[n.UUID] {
 				// Warn only if no differing SSH file or missing key already explains why ssh fails.
-				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).setCheck(state.CheckDerivedFiles).
+				c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name), p).setCheck(state.CheckDerivedFiles).
 					groupUnder("plain ssh to other nodes may fail").
 					setRemedies(RepairNone,
 						giveAdvice("correct ssh's configuration on the node; the cluster's own commands ssh, command and copyfile are not affected"))
@@ -70,7 +71,7 @@ func (c *check) checkFacts() {
 		}
 
 		for _, k := range f.Shut {
-			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
+			f := c.reportNode(n, wire.CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
 				groupUnder("a line in authorized_keys refuses a master candidate")
 			f.setRemedies(RepairNode, repairRemedy)
 			c.recordCause(f, fault.LoginRefused, n.UUID, k.Node)
@@ -90,7 +91,7 @@ func (c *check) checkFacts() {
 
 func (c *check) reportModes(n *state.Node, facts rpc.NodeFacts) {
 	for _, m := range facts.ListModeFaults() {
-		f := c.reportNode(n, CodeNodeFileCheck, "%s", m.Text)
+		f := c.reportNode(n, wire.CodeNodeFileCheck, "%s", m.Text)
 		if m.Code == fault.SymbolicLink {
 			// There is no automatic repair, because noded does not follow symbolic links.
 			f.groupUnder("files are replaced by links").setRemedy(RepairNone, "replace the link by the file itself, with owner root and mode 0600")
@@ -199,7 +200,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		if err := failed[n.UUID]; err != nil {
-			c.reportNode(n, CodeNodeRPC, "while asking for its files: %s", describeError(err)).
+			c.reportNode(n, wire.CodeNodeRPC, "while asking for its files: %s", describeError(err)).
 				setCause("noded does not report its files", describeError(err))
 		}
 	})
@@ -218,7 +219,7 @@ func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 			}
 		}
 
-		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, "+
+		f := c.reportNode(n, wire.CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, "+
 			"and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path).
 			setCause("has a copy of a candidate's private SSH key", k.Path+" is the key of "+owner)
 		if slices.Contains(c.answers[n.UUID].KeyFiles, k.Path) { // noded can destroy this file itself
@@ -292,7 +293,7 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 	})
 
 	if len(missing) > 0 {
-		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNodes(missing)).setNodes(missing).
+		c.reportError(wire.CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNodes(missing)).setNodes(missing).
 			addSubjects(kindFile, name).setCause("missing from some nodes", joinNodes(missing)).setRemedies(RepairPush, pushRemedy)
 	}
 
@@ -312,7 +313,7 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 		groups = groups[1:]
 	}
 
-	c.reportError(CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).
+	c.reportError(wire.CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).
 		setNodes(slices.Concat(groups...)).
 		addSubjects(kindFile, name).setCause("not the same on all nodes", strings.Join(variants, "; ")).setRemedies(RepairPush, pushRemedy)
 }
@@ -336,7 +337,7 @@ func (c *check) reportJoinTokens() {
 func (c *check) checkReachOfAccount(n *state.Node, account string) {
 	nodesLogIn := c.s.Params.SSHSetup && c.s.Params.SSHReach != cluster.ReachNone
 	if nodesLogIn && account != "root" {
-		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+		c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name),
 			"the cluster's keys open the account "+account+", so command, copyfile and --on-master do not act as root there; "+
 				"a shared account needs gnt-cluster modify --ssh-reach=none").
 			groupUnder("a shared account is supported only with --ssh-reach=none").

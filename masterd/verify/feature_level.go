@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -32,7 +33,7 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 // refusal of the query. The node has no entry in c.answers, so no check runs on it, and the run counts it
 // as missed.
 func (c *check) reportTooOld(n *state.Node, err error) {
-	c.reportNode(n, CodeNodeVersion, "it is not checked: %s", extractMessage(err)).
+	c.reportNode(n, wire.CodeNodeVersion, "it is not checked: %s", extractMessage(err)).
 		setCondition(health.TooOld).
 		setCause(health.TooOld.Describe().Text, "").
 		setRemedies(RepairNone, health.TooOld.ListRemedies(n)...)
@@ -49,12 +50,12 @@ func (c *check) reportOutdated(n *state.Node) bool {
 
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
-		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
+		f = c.reportNode(n, wire.CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
 			v.Software, knows, c.s.FeatureLevel, cluster.NewerDataAdvice)
 	case v.NeedsUpgrade:
-		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, cluster.NewerDataAdvice)
+		f = c.reportNode(n, wire.CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, cluster.NewerDataAdvice)
 	case masterd != "":
-		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd).
+		f = c.reportNode(n, wire.CodeNodeVersion, "its masterd does not run: %s", masterd).
 			setCause("its masterd does not run", masterd)
 		remedies = append(remedies, health.AdviseNewCopy(c.s, n, "if it runs that release already")...)
 	default:
@@ -98,6 +99,6 @@ func (c *check) reportHolds() {
 		remedies = append(remedies, runInCluster("gnt-node remove-tags %s %s", silent[0], state.HoldTag).WithCondition("for a node that stays down"))
 	}
 
-	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", fmt.Sprintf("the feature level is held at %d by %s on %s; this release knows level %d",
+	c.addFinding("WARNING", wire.CodeNodeVersion, "cluster", "", fmt.Sprintf("the feature level is held at %d by %s on %s; this release knows level %d",
 		c.s.FeatureLevel, file, joinNames(holders), cluster.FeatureLevel)).setRemedies(RepairNone, remedies...)
 }

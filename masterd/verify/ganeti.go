@@ -3,7 +3,6 @@ package verify
 import (
 	"rolekey/cluster"
 	"rolekey/masterd/health"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -40,11 +39,4 @@ func (c *check) reportGaneti(f state.GanetiFinding) *Finding {
 	found := c.addFinding(severity, f.Code, kind, string(f.Node), f.Text)
 	found.setRemedy(RepairNone, "%s", f.Remedy)
 	return found
-}
-
-func listGanetiCodes() (codes []string) {
-	for _, code := range wire.GanetiCodes {
-		codes = append(codes, string(code))
-	}
-	return codes
 }

@@ -15,6 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -67,7 +68,7 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 	}
 
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
-		c.reportNode(n, CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
+		c.reportNode(n, wire.CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
 			setCause("has no candidate map, so it refuses all calls", "").
 			setRemedies(RepairNone, health.AdviseTrust(n.Name, c.held.Hash))
 		return
@@ -81,20 +82,20 @@ func (c *check) reportUnresponsive(n *state.Node, err error) {
 	var f *Finding
 	switch why := describeError(err); {
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
-		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
+		f = c.reportNode(n, wire.CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
 	case errors.Is(err, ErrSlow):
-		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", health.SlowText).setCause(health.SlowText, "")
+		f = c.reportNode(n, wire.CodeNodeRPC, "while contacting node: %s", health.SlowText).setCause(health.SlowText, "")
 		f.setRemedies(RepairNone, health.Slow.ListRemedies(n)...)
 		c.silent[n.UUID] = f.setCondition(health.TooSlow)
 		return
 	case hasTimedOut(err):
-		f = c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)).
+		f = c.reportNode(n, wire.CodeNodeRPC, "while contacting node: no answer from %s", netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)).
 			setCause("noded does not answer ("+why+")", "")
 	case errors.As(err, new(syscall.Errno)):
 		text := "noded does not answer (" + why + ")"
-		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", text).setCause(text, "")
+		f = c.reportNode(n, wire.CodeNodeRPC, "while contacting node: %s", text).setCause(text, "")
 	default:
-		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
+		f = c.reportNode(n, wire.CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
 
 	gone := health.AdviseIfGone(n, c.answers[c.s.Master].TooFewAnswers)

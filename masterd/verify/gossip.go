@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -50,7 +51,7 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 		}
 
 		if len(missing) > 0 {
-			f := c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
+			f := c.addFinding("WARNING", wire.CodeNodeNet, "node", string(n.Name),
 				fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?",
 					joinNames(missing), n.Ports.Gossip)).
 				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).setCheck(state.CheckGossip)

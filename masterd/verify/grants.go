@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -97,7 +98,7 @@ func (c *check) checkGrants(r *grantReports) {
 		case !ok, latest.Node(n.UUID) == nil, buildGrantsRequest(latest, n.UUID) != asked: // the node or its grants changed during the run
 		case c.isWiped(n): // the files of its services are lost, too, and the remedy is the same
 		case err != nil:
-			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
+			c.reportNode(n, wire.CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
 				setCause("noded does not report what its services have", describeError(err)).setCheck(state.CheckServices)
 		default:
 			c.checkServices(n, asked, r.answers[n.UUID].Value)
@@ -132,7 +133,7 @@ func (c *check) checkGrantValues() {
 }
 
 func (c *check) reportGrants(severity, text string) *Finding {
-	return c.addFinding(severity, CodeClusterGrant, "cluster", "", text)
+	return c.addFinding(severity, wire.CodeClusterGrant, "cluster", "", text)
 }
 
 // reportUnconfirmed reports nodes whose grants are frozen or withheld until the administrator runs
@@ -144,7 +145,7 @@ func (c *check) reportUnconfirmed() {
 		if n.AwaitsPromotion() {
 			text := health.FormerCandidate.Describe().Text
 			detail := health.DescribeFormerCandidate(c.s, n)
-			c.addFinding("WARNING", CodeClusterConfig, "node", string(n.Name), strings.TrimSuffix(text+"; "+detail, "; ")).
+			c.addFinding("WARNING", wire.CodeClusterConfig, "node", string(n.Name), strings.TrimSuffix(text+"; "+detail, "; ")).
 				setCondition(health.FormerCandidate).
 				setCause(text, detail).
 				setRemedies(RepairNone, health.FormerCandidate.ListRemedies(n)...)
@@ -153,20 +154,20 @@ func (c *check) reportUnconfirmed() {
 		names, renamed := c.s.Withheld(n.UUID)
 		switch {
 		case !n.HeldGrants.IsZero():
-			c.reportNode(n, CodeNodeGrant, "keeps what its services had before the recovery, "+
+			c.reportNode(n, wire.CodeNodeGrant, "keeps what its services had before the recovery, "+
 				"and renews nothing, until root confirms what it gets: %s", joinGrantNames(c.s.GrantsOf(n.UUID))).
 				setCondition(health.GrantsHeld).
 				setCause("renews nothing for its services until root confirms what it gets after the recovery", joinGrantNames(c.s.GrantsOf(n.UUID))).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case len(names) > 0:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+			c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(n.Name),
 				"it was changed over the remote API or by a recovery, "+
 					"so it does not get these grants until root confirms them: "+joinNames(names)).
 				setCondition(health.GrantsWithheld).
 				setCause("gets some grants only when root confirms a change over the remote API or by a recovery", joinNames(names)).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case renamed:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+			c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(n.Name),
 				"its name or addresses were changed over the remote API or by a recovery, "+
 					"so its certificates have the former ones until root confirms that").
 				setCondition(health.GrantsWithheld).
@@ -183,7 +184,7 @@ func (c *check) reportWithheldScopes() {
 
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+			c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(n.Name),
 				"it was changed over the remote API, "+
 					"so scopes with these selectors give no access there until root confirms it: "+joinNames(selectors)).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))

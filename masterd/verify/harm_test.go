@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -61,7 +62,7 @@ func TestRepairThatPromotesHasItsCondition(t *testing.T) {
 // TestDefaultRemediesGuessNoCause: a code alone does not tell the cause.
 func TestDefaultRemediesGuessNoCause(t *testing.T) {
 	c := &check{s: newField(t).lab.S}
-	for _, code := range []string{CodeClusterConfig, CodeNodeRPC, CodeNodeMap, CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck, "EFUTURE"} {
+	for _, code := range []string{wire.CodeClusterConfig, wire.CodeNodeRPC, wire.CodeNodeMap, wire.CodeNodeKey, wire.CodeNodeGrant, wire.CodeNodeFileCheck, "EFUTURE"} {
 		if first := c.listDefaultRemedies(code, "node2.lab.test")[0]; !strings.HasPrefix(first.Command, "journalctl ") {
 			t.Errorf("%s: got %+v first, want a command that only looks", code, first)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -57,13 +58,13 @@ func (c *check) reportHook(r hooks.Result) {
 	name := string(r.Node)
 	switch {
 	case r.Unasked != "":
-		c.reportError(CodeNodeHooks, "node", name, "Hooks could not be run: %s", r.Unasked).
+		c.reportError(wire.CodeNodeHooks, "node", name, "Hooks could not be run: %s", r.Unasked).
 			setCause("hooks could not be run", r.Unasked)
 	case r.Status == rpc.HookRefused:
-		c.reportError(CodeNodeHooks, "node", name, "Hook script %s was not run: %s", r.Script, r.Reason).
+		c.reportError(wire.CodeNodeHooks, "node", name, "Hook script %s was not run: %s", r.Script, r.Reason).
 			setCause("a hook script was not run", r.Script+": "+r.Reason)
 	case r.Status != rpc.HookSucceeded:
-		c.reportError(CodeNodeHooks, "node", name, "Hook script %s failed (%s), output: %s", r.Script, r.Reason, r.Output).
+		c.reportError(wire.CodeNodeHooks, "node", name, "Hook script %s failed (%s), output: %s", r.Script, r.Reason, r.Output).
 			setCause("a hook script failed", fmt.Sprintf("%s (%s): %s", r.Script, r.Reason, r.Output))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -44,7 +45,7 @@ func (c *check) checkHostKeys() {
 		}
 
 		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
-			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: "+
+			f := c.reportNode(n, wire.CodeNodeSSH, "its sshd has the host key %s of node %s: "+
 				"each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
 				setCause("shares a host key with another node, so ssh refuses it", sshkeys.Fingerprint(k)+" of "+string(owner.Name))
 			c.setSharedKeysRemedy(f, n, a.HostKeys)
@@ -52,7 +53,7 @@ func (c *check) checkHostKeys() {
 			return
 		}
 
-		f := c.reportNode(n, CodeNodeSSH,
+		f := c.reportNode(n, wire.CodeNodeSSH,
 			"its sshd has the host keys %s, but the roster has %s: "+
 				"noded there reports them to the master within a minute after sshd uses them; if not, "+
 				"its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
@@ -74,7 +75,7 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	if p.Rejected {
 		what = "still has host keys that were rejected"
 	}
-	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it; "+
+	f := c.reportNode(n, wire.CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it; "+
 		"if you changed them on that machine: gnt-node accept-host-keys %s",
 		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name).
 		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
@@ -158,7 +159,7 @@ func (c *check) reportUnlistedClones() {
 
 // reportSharedHostKey warns that n has the host key k, which the node named other has, too.
 func (c *check) reportSharedHostKey(n *state.Node, k cluster.SSHKey, other cluster.Name) *Finding {
-	return c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+	return c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name),
 		"has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+
 			", too: each could impersonate the other; verify -v prints the remedy").
 		setCause("shares a host key with another node: each could impersonate the other", sshkeys.Fingerprint(k)+" of "+string(other))

@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -81,7 +82,7 @@ func (c *check) reportInbound(all []*inboundProbe) {
 			unasked = append(unasked, string(p.from.Name))
 		} else if why := p.reply.MasterdError; why != "" {
 			cause := "cannot connect to " + string(p.to.Name) + " for certificates, grants and gossip keys"
-			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
+			c.addFinding("WARNING", wire.CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
 				setRemedy(RepairNone, "let all nodes reach %s through firewalls and NAT; it uses %s", p.to.Name, finding.DescribePorts(p.to.Ports))
 		}
 	}

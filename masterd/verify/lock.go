@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -37,7 +38,7 @@ func (c *check) checkLocks(ctx context.Context) {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
-			c.reportNode(n, CodeNodeKey, "Its keys are locked since it was started, so it is no master candidate until somebody unlocks it").
+			c.reportNode(n, wire.CodeNodeKey, "Its keys are locked since it was started, so it is no master candidate until somebody unlocks it").
 				setCondition(health.Locked).
 				setRemedies(RepairNone, finding.AdviseUnlock(n.Name))
 		}
@@ -58,21 +59,21 @@ func (c *check) checkLocks(ctx context.Context) {
 		a, answers := c.answers[n.UUID]
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID) && (!answers || a.MasterdLocked || err != nil):
-			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).setCheck(state.CheckCluster).
+			c.reportNode(n, wire.CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).setCheck(state.CheckCluster).
 				setRemedies(RepairNone,
 					giveAdvice("bring %s back, then the master renews these keys", n.Name),
 					health.AdviseOffline(n, "if its disk is lost"))
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
-			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
+			c.reportNode(n, wire.CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
 				setCheck(state.CheckCluster).
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || c.hasFaultyMasterdFiles(n) ||
 			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // other checks report these problems
 		case errors.Is(err, context.DeadlineExceeded):
-			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
+			c.addFinding("WARNING", wire.CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
 				setRemedies(RepairNone, giveAdvice("it may have just started: verify again"), adviseJournal(n.Name, "rolekey-masterd"))
 		case err != nil:
-			c.reportNode(n, CodeNodeKey, "Its data is still encrypted with older keys%s", formatReason(err)).
+			c.reportNode(n, wire.CodeNodeKey, "Its data is still encrypted with older keys%s", formatReason(err)).
 				setCause("its data is still encrypted with older keys", describeError(err)).
 				setRemedies(RepairNone,
 					adviseJournal(n.Name, "rolekey-masterd"),
@@ -98,7 +99,7 @@ func formatReason(err error) string {
 func (c *check) reportMissingRecipients(n *state.Node, usable []string, reply rpc.LockReply) {
 	missing := slices.DeleteFunc(slices.Clone(usable), func(name string) bool { return slices.Contains(reply.Recipients, name) })
 	if len(missing) > 0 {
-		c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "these people cannot unlock it: "+strings.Join(missing, ", ")).
+		c.addFinding("WARNING", wire.CodeNodeKey, "node", string(n.Name), "these people cannot unlock it: "+strings.Join(missing, ", ")).
 			setCause("these people cannot unlock the node", "").addPeople(missing...).
 			setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
 	}
@@ -117,15 +118,15 @@ func (c *check) checkRecipients() (usable []string) {
 
 		switch {
 		case err != nil:
-			c.reportError(CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedies(RepairNone, another)
+			c.reportError(wire.CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedies(RepairNone, another)
 			continue
 		case a != nil && a.Expired(c.readExpiryClock()):
-			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the access has expired, and the recipient key can still decrypt").
+			c.addFinding("WARNING", wire.CodeClusterConfig, "administrator", r.Name, "the access has expired, and the recipient key can still decrypt").
 				setRemedies(RepairNone,
 					giveAdvice("the master removes the key within a minute, unless it is the last one"),
 					runInCluster("gnt-cluster admin modify ANOTHER --recipient KEY").WithCondition("to give another person one"))
 		case !key.Expires.IsZero() && key.Expires.Sub(c.readExpiryClock()) < recipientWarning:
-			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name,
+			c.addFinding("WARNING", wire.CodeClusterConfig, "administrator", r.Name,
 				"the recipient key expires at "+clocks.FormatTime(key.Expires)).setRemedies(RepairNone, another)
 		}
 		usable = append(usable, r.Name)

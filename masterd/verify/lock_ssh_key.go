@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -23,9 +24,9 @@ func (c *check) checkSSHKeyInMemory(n *state.Node) {
 
 	switch {
 	case c.s.Params.SSH().Storage != cluster.StorageAgent:
-		c.reportNode(n, CodeNodeKey, text).setCheck(state.CheckCluster).
+		c.reportNode(n, wire.CodeNodeKey, text).setCheck(state.CheckCluster).
 			setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 	case slices.ContainsFunc(c.answers[n.UUID].HeldKeys, isValidFile): // the replacement of the keys failed
-		c.reportNode(n, CodeNodeKey, text).setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-ssh-keys"))
+		c.reportNode(n, wire.CodeNodeKey, text).setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-ssh-keys"))
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/seal/tpm"
@@ -19,15 +20,15 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 	switch s.Status {
 	case "", rpc.TPMUnlocks:
 	case rpc.TPMStale:
-		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
+		c.reportNode(n, wire.CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
 			setRemedies(RepairNone,
 				runOnNode(n.Name, "gnt-cluster unlock --enroll-tpm"),
 				runOnNode(n.Name, "rm %s", tpm.CredentialPath(paths.Layout{})).WithCondition("or, to do without the TPM"))
 	case rpc.TPMNoHelper:
-		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
+		c.reportNode(n, wire.CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
 			setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
 	default:
-		f := c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": ")).
+		f := c.addFinding("WARNING", wire.CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": ")).
 			setCause("it is unknown whether a TPM unlocks it", s.Problem)
 		if s.Problem == "" {
 			f.setRemedies(RepairNone, giveAdvice("its TPM has not answered in time: verify again"), adviseJournal(n.Name, "'rolekey-tpm@*'"))

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -59,7 +60,7 @@ func (c *check) reportLogins(a *attempts) {
 
 	for _, from := range c.listSources() {
 		if all := lonely[from]; len(all) > 0 {
-			c.reportNode(from, CodeNodeSSH, "ssh communication with %s: %s; other candidates can log in there", joinTargets(all), all[0].problem).
+			c.reportNode(from, wire.CodeNodeSSH, "ssh communication with %s: %s; other candidates can log in there", joinTargets(all), all[0].problem).
 				setCause("cannot log in where other candidates can", joinTargets(all)+": "+cutToReason(all[0].problem)).setPeer(from).
 				setRemedies(RepairNone, adviseOnSource(all[0])...)
 		}
@@ -97,7 +98,7 @@ func (c *check) reportUntried(all []*login) {
 	for _, n := range c.listSources() {
 		i := slices.IndexFunc(all, func(l *login) bool { return l.from == n && l.err != nil })
 		if i >= 0 && !c.keyless[n.UUID] {
-			c.reportNode(n, CodeNodeSSH, "could not test its SSH logins: %s", describeError(all[i].err)).
+			c.reportNode(n, wire.CodeNodeSSH, "could not test its SSH logins: %s", describeError(all[i].err)).
 				setCause("could not test its SSH logins", describeError(all[i].err)).setCheck(state.CheckState)
 		}
 	}
@@ -122,7 +123,7 @@ func (c *check) reportLoneSource(all []*login) bool {
 	}
 
 	if !c.reportKnownCause(failed) {
-		c.reportNode(failed[0].from, CodeNodeSSH, "ssh communication with %s: %s", joinTargets(failed), failed[0].problem).
+		c.reportNode(failed[0].from, wire.CodeNodeSSH, "ssh communication with %s: %s", joinTargets(failed), failed[0].problem).
 			setCause("cannot log in to any node", cutToReason(failed[0].problem)).setPeer(failed[0].from).
 			setRemedies(RepairNone, adviseOnSource(failed[0])...)
 	}
@@ -139,7 +140,7 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login, name state.V
 	}
 
 	if ports := c.answers[to.UUID].SSHPorts; len(ports) > 0 {
-		c.reportNode(to, CodeNodeSSH, "its sshd listens at port %d, not at %d", ports[0], to.Ports.SSH).groupUnder("sshd listens at another port").
+		c.reportNode(to, wire.CodeNodeSSH, "its sshd listens at port %d, not at %d", ports[0], to.Ports.SSH).groupUnder("sshd listens at another port").
 			setRemedies(RepairNone, runInCluster("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], to.Name))
 		return
 	}
@@ -156,7 +157,7 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login, name state.V
 		remedies = []finding.Remedy{giveAdvice("correct the clock that is reported as wrong, and verify again")}
 	}
 
-	c.reportNode(to, CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).
+	c.reportNode(to, wire.CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).
 		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, remedies...)
 }
 
@@ -196,7 +197,7 @@ func (c *check) reportKnownCause(failed []*login) bool {
 func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
 		if l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name),
+			c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(to.Name),
 				fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)",
 					to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
 				setCause("logins fail at a further address", to.Addresses[l.address].String()+": "+cutToReason(l.problem)).
@@ -216,7 +217,7 @@ func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 			c.count.refusedLogins++
 		case !c.acceptsAnyKey[to.UUID]:
 			c.acceptsAnyKey[to.UUID] = true
-			c.reportNode(to, CodeNodeSSH, "node '%s' says that it could log in here as root with a key that nobody authorized", l.from.Name).
+			c.reportNode(to, wire.CodeNodeSSH, "node '%s' says that it could log in here as root with a key that nobody authorized", l.from.Name).
 				setCause(anyKeyCause, "according to "+string(l.from.Name)).setCheck(state.CheckUnknownKey).setPeer(l.from).
 				setRemedies(RepairNone, c.adviseOnAnyKey(to)...)
 		}

@@ -1,13 +1,14 @@
 package verify
 
 import (
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
 // machineCodes maps the checks of the "noded check" command to verify's error codes. Checks that are
-// not listed use CodeNodeFileCheck.
-var machineCodes = map[rpc.CheckName]string{rpc.CheckPorts: CodeNodeNet, rpc.CheckSharing: CodeNodeSSH}
+// not listed use wire.CodeNodeFileCheck.
+var machineCodes = map[rpc.CheckName]string{rpc.CheckPorts: wire.CodeNodeNet, rpc.CheckSharing: wire.CodeNodeSSH}
 
 // hasFailedWrite reports whether a node's answer a or its facts f suggest that it cannot write a file.
 func hasFailedWrite(a rpc.NodeState, f rpc.NodeFacts) bool {
@@ -23,7 +24,7 @@ func (c *check) reportMachine(n *state.Node, a rpc.NodeState, f rpc.NodeFacts) {
 			continue
 		}
 
-		code, severity := CodeNodeFileCheck, "ERROR"
+		code, severity := wire.CodeNodeFileCheck, "ERROR"
 		if other, ok := machineCodes[found.Check]; ok {
 			code = other
 		}

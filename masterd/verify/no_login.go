@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -56,7 +57,7 @@ func (c *check) reportStoppedSSHDs(all []*login) {
 		}
 
 		c.stoppedSSHD[n.UUID] = true
-		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "sshd does not listen, so nobody can log in, not even with an emergency key").
+		c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name), "sshd does not listen, so nobody can log in, not even with an emergency key").
 			setRemedies(RepairNone,
 				finding.RunOnNode(n.Name, c.formatSSHDRestart(n)),
 				runOnNode(n.Name, "journalctl --unit=ssh --unit=sshd --lines=50").WithCondition("if it does not start"))

@@ -3,6 +3,7 @@ package verify
 import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -25,7 +26,7 @@ func (c *check) reportForbiddenLogins(all []*login) {
 		case rpc.LoginRefused:
 			c.count.addRefusedLogin(l.isReused)
 		case rpc.LoginAdmitted:
-			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
+			c.reportNode(l.to, wire.CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
 				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).setPeer(l.from).
 				setRemedies(RepairNone, adviseOnNodeKey(l.from.Name)...)
 		default:

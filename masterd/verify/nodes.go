@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -23,18 +24,18 @@ func (c *check) checkMaps() {
 		case c.outdated[n.UUID]: // the node's outdated release is already reported
 			return
 		case a.Version != c.held.At():
-			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
+			c.reportNode(n, wire.CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
 				setCondition(health.Behind).
 				setCause("does not enforce the newest candidate map", fmt.Sprintf("%s instead of %s", a.Version, c.held.At())).
 				setRemedies(RepairPush, pushRemedy)
 		case a.Hash != c.held.Hash:
 			c.reportOtherMap(n, "enforces another candidate map %s: hash %s instead of %s", a.Version, a.Hash.Short(), c.held.Hash.Short())
 		case a.Roster != c.held.Roster:
-			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setCondition(health.Behind).setRemedies(RepairPush, pushRemedy)
+			c.reportNode(n, wire.CodeNodeMap, "uses an older roster than map %s names", a.Version).setCondition(health.Behind).setRemedies(RepairPush, pushRemedy)
 		}
 
 		if a.LeaseSeconds != c.held.LeaseSeconds || a.Policy != c.held.Policy {
-			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s",
+			c.reportNode(n, wire.CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s",
 				a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
 
@@ -44,7 +45,7 @@ func (c *check) checkMaps() {
 		}
 
 		if a.Overruled != nil {
-			c.reportNode(n, CodeNodeMap, "%s", a.Overruled).
+			c.reportNode(n, wire.CodeNodeMap, "%s", a.Overruled).
 				setCondition(health.Overruled).
 				groupUnder("knew a newer map than the recovery").
 				setRemedies(RepairNone,
@@ -62,10 +63,10 @@ func (c *check) checkClusterCA() {
 	c.writeSection("Verifying cluster certificate files")
 	cert, err := x509.ParseCertificate(c.s.CA.Cert)
 	if err != nil {
-		c.reportError(CodeClusterCert, "cluster", "", "the CA's certificate is not readable: %v", err)
+		c.reportError(wire.CodeClusterCert, "cluster", "", "the CA's certificate is not readable: %v", err)
 		return
 	}
-	c.checkExpiry(CodeClusterCert, "cluster", "", "the CA's certificate", cert.NotAfter)
+	c.checkExpiry(wire.CodeClusterCert, "cluster", "", "the CA's certificate", cert.NotAfter)
 }
 
 // checkNodeStatus checks the nodes' clocks and releases. In verbose mode it also writes a line for
@@ -110,16 +111,16 @@ func (c *check) checkCertificates() {
 	users := map[cluster.Digest]cluster.Name{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if !slices.Contains(n.Server, a.Server) || !slices.Contains(n.Identity, a.Identity) {
-			c.reportNode(n, CodeClusterCert, "uses a server or identity certificate that the roster does not list")
+			c.reportNode(n, wire.CodeClusterCert, "uses a server or identity certificate that the roster does not list")
 		}
-		c.checkExpiry(CodeClusterCert, "node", string(n.Name), "its server certificate", a.ServerEnds)
-		c.checkExpiry(CodeClusterCert, "node", string(n.Name), "its identity certificate", a.IdentityEnds)
+		c.checkExpiry(wire.CodeClusterCert, "node", string(n.Name), "its server certificate", a.ServerEnds)
+		c.checkExpiry(wire.CodeClusterCert, "node", string(n.Name), "its identity certificate", a.IdentityEnds)
 
 		for _, d := range a.Client {
 			if other, ok := users[d]; ok && c.held.ByClient(d) == nil {
 				// Shared certificates that are in the map are left to reportForeignCertificate, which
 				// can identify the owner.
-				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).setCheck(state.CheckMasterd).
+				c.reportNode(n, wire.CodeClientCert, "uses the same candidate certificate as node %s", other).setCheck(state.CheckMasterd).
 					setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", other))
 			}
 			users[d] = n.Name
@@ -146,23 +147,23 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	isCandidate := n.Flags.MasterCandidate
 	switch {
 	case isCandidate && entry == nil:
-		c.reportNode(n, CodeClientCert, "The master candidate '%s' does not have an entry in the map of candidate certificates.", n.Name).
+		c.reportNode(n, wire.CodeClientCert, "The master candidate '%s' does not have an entry in the map of candidate certificates.", n.Name).
 			setCause("is a master candidate, but not in the candidate map", "").setRemedies(RepairPush, pushRemedy)
 	case !isCandidate && entry != nil:
-		c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).
+		c.reportNode(n, wire.CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).
 			setCause("is in the candidate map, but no master candidate", "").setRemedies(RepairPush, pushRemedy)
 	case entry == nil || foreign || slices.ContainsFunc(a.Client, func(d cluster.Digest) bool { return slices.Contains(entry.Client, d) }):
 	case a.MasterdLocked, c.outdated[n.UUID], len(a.Client) == 0 && c.hasFaultyMasterdFiles(n): // other checks report these problems
 		c.rejectedByPeers[n.UUID] = true
 	case len(a.Client) == 0 && a.MasterKeys: // the key files exist, but masterd reports no certificate
 		c.rejectedByPeers[n.UUID] = true
-		c.reportNode(n, CodeClusterConfig, "Its master daemon does not answer noded there").
+		c.reportNode(n, wire.CodeClusterConfig, "Its master daemon does not answer noded there").
 			setCondition(health.MasterdDown).
 			setRemedies(RepairNone, health.AdviseMasterd(n.Name)...)
 	case len(a.Client) == 0: // the node has no candidate keys at all, which checkKeys reports
 	default:
 		c.rejectedByPeers[n.UUID] = true
-		c.setRekeyRemedy(c.reportNode(n, CodeClientCert,
+		c.setRekeyRemedy(c.reportNode(n, wire.CodeClientCert,
 			"Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s",
 			n.Name, entry.Client[0]).
 			setCause("its candidate certificate is not the one in the candidate map", "").setCheck(state.CheckCandidate), n)
@@ -176,10 +177,10 @@ func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate
 	var f *Finding
 	if isCandidate {
 		c.rejectedByPeers[n.UUID] = true
-		f = c.reportNode(n, CodeClientCert, "Master candidate '%s' is using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
+		f = c.reportNode(n, wire.CodeClientCert, "Master candidate '%s' is using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
 		c.setRekeyRemedy(f, n)
 	} else {
-		f = c.reportNode(n, CodeClientCert,
+		f = c.reportNode(n, wire.CodeClientCert,
 			"Node '%s' is not a master candidate and is incorrectly using "+
 				"a certificate of another node which is master candidate %s.",
 			n.Name, owner.Name)
@@ -202,11 +203,11 @@ func (c *check) checkKeys() {
 		switch {
 		case entry != nil:
 		case len(a.KeyFiles) > 0:
-			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has these key files: %s", n.Name, strings.Join(a.KeyFiles, ", ")).
+			c.reportNode(n, wire.CodeNodeKey, "Node '%s' is not a master candidate, but has these key files: %s", n.Name, strings.Join(a.KeyFiles, ", ")).
 				setCause("is no master candidate, but has candidate keys", strings.Join(a.KeyFiles, ", ")).
 				setRemedies(RepairKeys, repairRemedy)
 		case a.MasterKeys:
-			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has candidate keys", n.Name).
+			c.reportNode(n, wire.CodeNodeKey, "Node '%s' is not a master candidate, but has candidate keys", n.Name).
 				setCause("is no master candidate, but has candidate keys", "").setRemedies(RepairKeys, repairRemedy)
 		}
 
@@ -214,7 +215,7 @@ func (c *check) checkKeys() {
 			c.rejectedByPeers[n.UUID] = true
 		} else if entry != nil && !a.MasterKeys && !a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
-			c.setRekeyRemedy(c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name).
+			c.setRekeyRemedy(c.reportNode(n, wire.CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name).
 				setCause("has no candidate keys", ""), n)
 		}
 
@@ -225,7 +226,7 @@ func (c *check) checkKeys() {
 		hasListedKey := entry != nil && a.PublicKey != nil && slices.ContainsFunc(entry.SSH, a.PublicKey.Equal)
 		switch {
 		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // a key listed in KeyFiles was reported above
-			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
+			c.reportNode(n, wire.CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
 				setCause("is no master candidate, but has root's private cluster key", "").setRemedies(RepairKeys, repairRemedy)
 		case entry != nil && c.isWiped(n):
 			c.keyless[n.UUID] = true
@@ -235,19 +236,19 @@ func (c *check) checkKeys() {
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
 			c.keyless[n.UUID] = true
-			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it was unlocked a moment ago, and has no SSH key yet").
+			c.addFinding("WARNING", wire.CodeNodeKey, "node", string(n.Name), "it was unlocked a moment ago, and has no SSH key yet").
 				setRemedy(RepairSSHKeys, "the master gives it one automatically within a minute")
 		case entry != nil && !a.PrivateKey:
 			c.keyless[n.UUID] = true
-			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).
+			c.reportNode(n, wire.CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).
 				setCondition(health.NoSSHKey).
 				setCause("has no private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		case entry != nil && a.PublicKey == nil:
 			c.keyless[n.UUID] = true
-			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no readable private cluster SSH key", n.Name).
+			c.reportNode(n, wire.CodeNodeKey, "Master candidate '%s' has no readable private cluster SSH key", n.Name).
 				setCause("has no readable private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		case entry != nil && !hasListedKey:
-			f := c.reportNode(n, CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name).
+			f := c.reportNode(n, wire.CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name).
 				setCause("its SSH key is not the one in the candidate map", "")
 			f.setRemedies(RepairSSHKeys, sshKeysRemedy)
 			c.recordCause(f, fault.LoginRefused, cluster.NodeID{}, n.UUID)
@@ -279,7 +280,7 @@ func (c *check) reportOutdatedSSHKeys() {
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
 		if n := c.s.Node(id); n != nil {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+			c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name),
 				"its SSH key is not of the kind in the cluster's settings; the master replaces it as soon as it can").
 				setRemedies(RepairSSHKeys, sshKeysRemedy)
 		}
@@ -312,7 +313,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 		want = append(want, e.SSH...)
 		for _, k := range e.SSH {
 			if !slices.ContainsFunc(a.Authorized, k.Equal) && !unread {
-				f := c.reportNode(n, CodeNodeSSH,
+				f := c.reportNode(n, wire.CodeNodeSSH,
 					"A SSH key of master candidate '%s' (UUID: '%s') is not in the 'authorized_keys' file of node '%s'.",
 					e.Name, e.UUID, n.Name).
 					setCause(missingKeyCause, "the key of "+string(e.Name))
@@ -328,7 +329,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	}
 	for _, k := range a.Authorized {
 		if !slices.ContainsFunc(want, k.Equal) && !c.isKeyListed(n, k) {
-			c.reportNode(n, CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'.", sshkeys.Fingerprint(k), whose, n.Name).
+			c.reportNode(n, wire.CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'.", sshkeys.Fingerprint(k), whose, n.Name).
 				setCause(extraKeyCause, sshkeys.Fingerprint(k)).
 				setRemedies(RepairNode, repairRemedy)
 		}
@@ -339,7 +340,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	}
 
 	for _, f := range a.Foreign {
-		c.reportNode(n, CodeNodeSSH, "A line that Rolekey did not write contains the cluster key %s in the 'authorized_keys' file of node '%s'.", f, n.Name).
+		c.reportNode(n, wire.CodeNodeSSH, "A line that Rolekey did not write contains the cluster key %s in the 'authorized_keys' file of node '%s'.", f, n.Name).
 			setCause("a cluster key is in a line of authorized_keys that Rolekey did not write", f).
 			setRemedies(RepairNone,
 				runOnNode(n.Name, "ssh-keygen -lf ~/.ssh/authorized_keys").WithCondition("to see the fingerprint of each line"),

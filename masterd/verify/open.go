@@ -6,6 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -63,7 +64,7 @@ func (f *Finding) setNodes(nodes []*state.Node) *Finding {
 // master monitors, such as wrong clocks, because the status shows their current state.
 func (c *check) attributeFindings(ran *evidence) {
 	for _, f := range c.findings {
-		if f.Row.Code == CodeNodeTime || health.IsMonitored(f.Stored) {
+		if f.Row.Code == wire.CodeNodeTime || health.IsMonitored(f.Stored) {
 			continue
 		}
 

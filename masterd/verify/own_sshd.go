@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/lists"
 	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -93,7 +94,7 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 		case o.result.Stranger == rpc.LoginAdmitted:
 			if !c.acceptsAnyKey[n.UUID] {
 				c.acceptsAnyKey[n.UUID] = true
-				c.reportNode(n, CodeNodeSSH, "its sshd lets a client log in here as root with a key that nobody authorized").
+				c.reportNode(n, wire.CodeNodeSSH, "its sshd lets a client log in here as root with a key that nobody authorized").
 					setCause(anyKeyCause, "").setRemedies(RepairNone, c.adviseOnAnyKey(n)[:2]...)
 			}
 			continue
@@ -128,7 +129,7 @@ func (c *check) reportAcceptedCandidates(o *ownOffer) {
 	}
 	for _, id := range o.keysOf {
 		if e := c.held.Candidate(id); slices.Contains(o.result.Accepted, id) && !slices.ContainsFunc(e.SSH, isInFile) {
-			c.reportNode(o.node, CodeNodeSSH, "its sshd accepts the SSH key of node '%s' for root, although ssh_reach is %s", e.Name, c.held.SSHReach).
+			c.reportNode(o.node, wire.CodeNodeSSH, "its sshd accepts the SSH key of node '%s' for root, although ssh_reach is %s", e.Name, c.held.SSHReach).
 				setCause("sshd accepts the key of a node that ssh_reach excludes", "the key of "+string(e.Name)).setPeer(c.s.Node(id)).
 				setRemedies(RepairNone, adviseOnNodeKey(e.Name)...)
 		}

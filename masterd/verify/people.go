@@ -10,6 +10,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -48,7 +49,7 @@ func (c *check) checkMasterLogin() {
 	}
 	const text = "no administrator can log in to the master: "
 	if slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return len(a.SSH) > 0 && a.Scope == nil }) {
-		c.reportError(CodeClusterConfig, "cluster", "", text+"the SSH keys for all nodes have expired, are suspended, or have no place to be used from").
+		c.reportError(wire.CodeClusterConfig, "cluster", "", text+"the SSH keys for all nodes have expired, are suspended, or have no place to be used from").
 			setRemedies(RepairNone,
 				runInCluster("gnt-cluster admin list").WithCondition("to see the limits"),
 				giveAdvice("change them, or give another person access"))
@@ -73,7 +74,7 @@ func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 
 		for _, k := range p.SSH {
 			if !slices.ContainsFunc(a.People, k.Equal) && !rpc.IsDenied(a.Denied, sshkeys.Fingerprint(k)) {
-				c.reportNode(n, CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
+				c.reportNode(n, wire.CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
 					setCause(missingKeyCause, "").addPeople(p.Name).
 					setRemedies(RepairNode, repairRemedy)
 			}
@@ -83,7 +84,7 @@ func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 	for _, k := range a.People {
 		if !slices.ContainsFunc(listed, k.Equal) && !c.isKeyListed(n, k) {
 			owner, note, people := describeKeyOwner(c.held.Map, k)
-			c.reportNode(n, CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'%s.", sshkeys.Fingerprint(k), owner, n.Name, note).
+			c.reportNode(n, wire.CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'%s.", sshkeys.Fingerprint(k), owner, n.Name, note).
 				setCause(extraKeyCause, "a key of "+owner+note).addPeople(people...).
 				setRemedies(RepairNode, repairRemedy)
 		}
@@ -100,7 +101,7 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 		fingerprint := k.Fingerprint()
 		want := p.Options.Find(k)
 		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
-			c.reportNode(n, CodeNodeSSH,
+			c.reportNode(n, wire.CodeNodeSSH,
 				"The SSH key %s of administrator '%s' has the options '%s' "+
 					"instead of '%s' in the 'authorized_keys' file of node '%s'.",
 				fingerprint, p.Name, lines[i].KeyOptions, want, n.Name).
@@ -112,7 +113,7 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 }
 
 func (c *check) reportPerson(severity, name, text string) *Finding {
-	return c.addFinding(severity, CodeClusterConfig, "administrator", name, text)
+	return c.addFinding(severity, wire.CodeClusterConfig, "administrator", name, text)
 }
 
 // checkAccessExpiry reports a person whose access expires soon or has expired. Expiry is intended, so

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -75,7 +76,7 @@ func (c *check) reportRejections(a *attempts) {
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		for _, f := range a.own.found[n.UUID] {
 			text := "does not refuse what it must"
-			if f.code == CodeNodeRPC {
+			if f.code == wire.CodeNodeRPC {
 				text = "noded does not answer the test of its refusals"
 			}
 			c.reportNode(n, f.code, "%s", f.text).groupUnder(text).setCheck(state.CheckRefusedCalls)
@@ -214,9 +215,9 @@ func (c *check) reportProbe(p *peerProbe, refuses bool) {
 	case p.skipped == noAnswer:
 		c.count.cutOff++
 	case p.skipped != 0:
-		warn(CodeNodeRPC, about+p.skipped.String())
+		warn(wire.CodeNodeRPC, about+p.skipped.String())
 	case p.err != nil:
-		warn(CodeNodeRPC, about+describeError(p.err))
+		warn(wire.CodeNodeRPC, about+describeError(p.err))
 	default:
 		c.reportProbeCalls(p, about, warn, refuses)
 		c.reportProbeLogins(p, about, warn, refuses)
@@ -225,7 +226,7 @@ func (c *check) reportProbe(p *peerProbe, refuses bool) {
 
 func (c *check) reportProbeCalls(p *peerProbe, about string, warn func(code, text string), refuses bool) {
 	if len(p.reply.Calls) != 1 || p.reply.Calls[0].Node != p.to.UUID {
-		warn(CodeNodeRPC, about+"there was no attempt")
+		warn(wire.CodeNodeRPC, about+"there was no attempt")
 		return
 	}
 
@@ -241,15 +242,15 @@ func (c *check) reportProbeCalls(p *peerProbe, about string, warn func(code, tex
 		case a.want:
 			c.count.refusedCalls++
 		case rpc.ProbeServed:
-			c.reportPeerClaim(p, CodeNodeGate, "could read what only a candidate may read, "+a.what, refuses)
+			c.reportPeerClaim(p, wire.CodeNodeGate, "could read what only a candidate may read, "+a.what, refuses)
 		case cluster.CodeUnavailable:
 			c.count.cutOff++
 			return
 		case cluster.CodeBusy:
-			warn(CodeNodeRPC, about+joinLines(r.Error))
+			warn(wire.CodeNodeRPC, about+joinLines(r.Error))
 			return
 		default:
-			c.reportPeerClaim(p, CodeNodeGate, "was refused, "+a.what+", with '"+string(a.got)+"' instead of '"+string(a.want)+"'", refuses)
+			c.reportPeerClaim(p, wire.CodeNodeGate, "was refused, "+a.what+", with '"+string(a.got)+"' instead of '"+string(a.want)+"'", refuses)
 		}
 	}
 }
@@ -259,7 +260,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 		return
 	}
 	if len(p.reply.Logins) != 1 || p.reply.Logins[0].Node != p.to.UUID {
-		warn(CodeNodeSSH, about+"there was no attempt")
+		warn(wire.CodeNodeSSH, about+"there was no attempt")
 		return
 	}
 
@@ -271,14 +272,14 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	case rpc.LoginAdmitted:
 		if !c.acceptsAnyKey[p.to.UUID] {
 			c.acceptsAnyKey[p.to.UUID] = true
-			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
+			c.reportPeerClaim(p, wire.CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
 				setCheck(state.CheckUnknownKey).
 				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
 		// If the candidates' logins to this target failed too, the problem is already reported.
 		if !c.noLogin[p.to.UUID] {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
+			c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
 				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).
 				setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
 		}
@@ -318,7 +319,7 @@ type masterProbes struct {
 // hasTested reports whether all of the master's test calls reached the node, and got an answer.
 func (m masterProbes) hasTested(node cluster.NodeID) bool {
 	failures, isAsked := m.found[node]
-	return isAsked && len(m.problems) == 0 && !slices.ContainsFunc(failures, func(f probeFailure) bool { return f.code == CodeNodeRPC })
+	return isAsked && len(m.problems) == 0 && !slices.ContainsFunc(failures, func(f probeFailure) bool { return f.code == wire.CodeNodeRPC })
 }
 
 // probeFromMaster checks that every responsive node refuses three simulated attacks: a forged map, a
@@ -330,14 +331,14 @@ func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 
 	outsider, err := c.ask.Outsider(c.s)
 	if err != nil {
-		all.problems = append(all.problems, probeFailure{CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
+		all.problems = append(all.problems, probeFailure{wire.CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
 	} else {
 		defer func() { _ = outsider.Close() }() // the client is discarded, so an error does not matter
 	}
 
 	forged, ferr := forgeMap(c.held, c.now)
 	if ferr != nil {
-		all.problems = append(all.problems, probeFailure{CodeClusterConfig, "the candidate map cannot be encoded again: " + ferr.Error()})
+		all.problems = append(all.problems, probeFailure{wire.CodeClusterConfig, "the candidate map cannot be encoded again: " + ferr.Error()})
 	}
 	old, replay := c.ask.OldMap()
 
@@ -379,13 +380,13 @@ func (c *check) offerMap(ctx context.Context, n *state.Node, what string, env ca
 func checkRejection(what string, err error, want ...cluster.Code) []probeFailure {
 	switch code := cluster.CodeOf(err); {
 	case err == nil:
-		return []probeFailure{{CodeNodeGate, "it accepted " + what}}
+		return []probeFailure{{wire.CodeNodeGate, "it accepted " + what}}
 	case slices.Contains(want, code):
 		return nil
 	case code == cluster.CodeUnavailable || code == cluster.CodeBusy || code == "":
-		return []probeFailure{{CodeNodeRPC, "while offering it " + what + ": " + describeError(err)}}
+		return []probeFailure{{wire.CodeNodeRPC, "while offering it " + what + ": " + describeError(err)}}
 	default:
-		return []probeFailure{{CodeNodeGate, "it refused " + what + " with '" + string(code) + "' instead of '" + string(want[0]) + "'"}}
+		return []probeFailure{{wire.CodeNodeGate, "it refused " + what + " with '" + string(code) + "' instead of '" + string(want[0]) + "'"}}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -321,7 +322,7 @@ func TestTimeOfTheWayIsNotSkew(t *testing.T) {
 
 func TestUnknownCodeIsRefused(t *testing.T) {
 	f := newField(t)
-	for _, code := range append(Codes(), "ENODESETUP", "EINSTANCEPOLICY") {
+	for _, code := range append(wire.ReportedVerifyCodes, "ENODESETUP", "EINSTANCEPOLICY") {
 		if err := checkCodes([]string{code}); err != nil {
 			t.Errorf("%s: %v", code, err)
 		}

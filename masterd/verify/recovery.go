@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/access"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -47,7 +48,7 @@ func (c *check) reportReturned(r *state.Returned) {
 		kind = "administrator"
 	}
 	remedies := access.AdviseOnReturned(c.s, r)
-	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).setCode(health.CodeReturned).
+	c.reportError(wire.CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).setCode(health.CodeReturned).
 		groupUnder("the recovery may have undone a revocation").
 		setRemedies(RepairNone,
 			remedies[0].WithCondition("if that map was right"),
@@ -63,7 +64,7 @@ func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {
 	}
 
 	if len(names) > 0 {
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "",
+		c.addFinding("WARNING", wire.CodeClusterConfig, "cluster", "",
 			fmt.Sprintf("revocations may have been lost in the recovery: "+
 				"these nodes have not been heard since, and may hold a newer map: %s", joinNames(names))).
 			setRemedy(RepairNone, "bring them back; if they are lost, review gnt-cluster admin list, "+
@@ -95,7 +96,7 @@ func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc
 
 		found, proven, err := ExamineClaim(ctx, c.ask, c.s, n, claim)
 		if err != nil {
-			c.reportNode(n, CodeNodeMap, "does not send map %s, which the recovery did not know: %s", claim.Version, describeError(err))
+			c.reportNode(n, wire.CodeNodeMap, "does not send map %s, which the recovery did not know: %s", claim.Version, describeError(err))
 		}
 		examined[claim.Hash] = proven && !trusts
 

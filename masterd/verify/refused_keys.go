@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/report/fault"
 	"rolekey/internal/report/finding"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -27,7 +28,7 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 
 	known := map[string]*Finding{}
 	for _, p := range a.ListBlockFaults() {
-		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p)).setCondition(health.SSHDRefuses)
+		f := c.reportNode(n, wire.CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p)).setCondition(health.SSHDRefuses)
 		if p.Code == fault.KeyFile {
 			f.setCondition(health.CannotWrite)
 		}
@@ -82,12 +83,12 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[st
 		change := giveAdvice("change that setting of sshd")
 		var f *Finding
 		if len(prints) == len(p.SSH) {
-			f = c.reportNode(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).setCause("sshd refuses all keys of these people", why)
+			f = c.reportNode(n, wire.CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).setCause("sshd refuses all keys of these people", why)
 			f.setRemedies(RepairNone, change,
 				runInCluster("gnt-cluster admin modify %s --add-ssh-key FILE", quoteWord(p.Name)).
 					WithCondition("or, if it is about the key, add one that sshd accepts"))
 		} else {
-			f = c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+			f = c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name),
 				fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
 				setCause("sshd refuses some keys of these people", why)
 			f.setRemedies(RepairNone, change,

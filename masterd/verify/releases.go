@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -45,7 +46,7 @@ func (c *check) checkReleases() {
 	if slices.ContainsFunc(releases, func(r string) bool { return parseRelease(r) == nil }) {
 		where = "the nodes with the older release" // the releases cannot be ordered, so list no nodes
 	}
-	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", "finish the upgrade on "+where+": the nodes run "+strings.Join(runs, "; ")).
+	c.addFinding("WARNING", wire.CodeNodeVersion, "cluster", "", "finish the upgrade on "+where+": the nodes run "+strings.Join(runs, "; ")).
 		setRemedy(RepairNone, "install the newest release on %s, the master last", where)
 }
 

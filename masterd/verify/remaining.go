@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/report/textform"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -93,26 +94,26 @@ func (c *check) reportGap(f finding.Finding) {
 func classifyEntry(e remaining.Entry) (code, kind, name string) {
 	switch {
 	case e.Holder.Kind == remaining.Person:
-		return CodeClusterConfig, "administrator", e.Holder.Name
+		return wire.CodeClusterConfig, "administrator", e.Holder.Name
 	case e.Reason == remaining.OnlyExpires, e.Reason == remaining.NarrowedCertificate:
-		return CodeClusterGrant, "cluster", ""
+		return wire.CodeClusterGrant, "cluster", ""
 	case e.Reason == remaining.StaleCRL:
-		return CodeNodeGrant, "node", string(e.Node)
+		return wire.CodeNodeGrant, "node", string(e.Node)
 	case e.Node == "":
-		return CodeClusterConfig, "cluster", ""
+		return wire.CodeClusterConfig, "cluster", ""
 	case e.Credential == remaining.RecipientKey:
-		return CodeNodeKey, "node", string(e.Node)
+		return wire.CodeNodeKey, "node", string(e.Node)
 	case e.Credential == remaining.Certificate:
-		return CodeNodeMap, "node", string(e.Node)
+		return wire.CodeNodeMap, "node", string(e.Node)
 	}
-	return CodeNodeSSH, "node", string(e.Node)
+	return wire.CodeNodeSSH, "node", string(e.Node)
 }
 
 // reportDenials warns about each person whom root on n has locked out with "noded deny".
 func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	for _, d := range a.Denied[:min(len(a.Denied), maxFindings+1)] {
 		name := quoteWord(d.Name)
-		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+		f := c.addFinding("WARNING", wire.CodeNodeSSH, "node", string(n.Name),
 			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, clocks.FormatTime(d.Since))).
 			setCause("root has denied access with noded deny", "").setCondition(health.Denying).addPeople(sanitizeText(d.Name))
 

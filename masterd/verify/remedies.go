@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -49,33 +50,33 @@ func (c *check) adviseOffline(node, condition string) finding.Remedy {
 // condition, apart from the renewal of a certificate. node is empty for a finding about the whole cluster.
 func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	switch code {
-	case CodeClientCert, CodeClusterCert:
+	case wire.CodeClientCert, wire.CodeClusterCert:
 		if node == "" {
 			return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-cluster-certificate").WithCondition("to replace the CA")}
 		}
 		return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", node)}
-	case CodeNodeRPC:
+	case wire.CodeNodeRPC:
 		return []finding.Remedy{
 			adviseJournal(node, "rolekey-noded"),
 			runOnNode(node, "systemctl restart rolekey-noded").WithCondition("if noded is stopped or hangs"),
 			c.adviseOffline(node, "if the machine is gone"),
 		}
-	case CodeNodeNet:
+	case wire.CodeNodeNet:
 		return []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(node, "rolekey-noded")}
-	case CodeNodeSSH:
+	case wire.CodeNodeSSH:
 		return []finding.Remedy{runOnNode(node, "noded check").WithCondition("to see what to correct"), pushRemedy.WithCondition("after the correction")}
-	case CodeNodeMap, CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck:
+	case wire.CodeNodeMap, wire.CodeNodeKey, wire.CodeNodeGrant, wire.CodeNodeFileCheck:
 		return []finding.Remedy{adviseJournal(node, "rolekey-noded")}
-	case CodeNodeGate:
+	case wire.CodeNodeGate:
 		return []finding.Remedy{
 			c.adviseOffline(node, "to isolate the node"), giveAdvice("find out which program runs there instead of the other nodes' noded"),
 			runInCluster("gnt-node add --readd %s", node).WithCondition("after a new installation"),
 		}
-	case CodeNodeHooks:
+	case wire.CodeNodeHooks:
 		return []finding.Remedy{giveAdvice("run the script by hand on the node, and correct it")}
-	case CodeClusterGrant:
+	case wire.CodeClusterGrant:
 		return []finding.Remedy{runInCluster("gnt-cluster grants status").WithCondition("for details")}
-	case CodeNodeVersion:
+	case wire.CodeNodeVersion:
 		return []finding.Remedy{giveAdvice("install the master's release on %s", node)}
 	}
 	return []finding.Remedy{adviseJournal(c.s.NameOf(c.s.Master), "rolekey-masterd")}

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
@@ -43,12 +44,12 @@ func (c *check) checkIssued() {
 
 	for _, n := range c.s.SortedNodes() {
 		if cert, err := x509.ParseCertificate(n.Certs.Candidate); n.Keys != nil && err == nil && !n.Flags.Offline {
-			c.checkExpiry(CodeClientCert, "node", string(n.Name), "its candidate certificate", cert.NotAfter)
+			c.checkExpiry(wire.CodeClientCert, "node", string(n.Name), "its candidate certificate", cert.NotAfter)
 		}
 		c.checkUnreachableExpiry(n)
 		c.reportMissedRenewal(n)
 		if n.Keys != nil && n.Keys.RenewSigning {
-			c.addFinding("WARNING", CodeNodeMap, "node", string(n.Name), "a renewal of signing keys has not reached it: its old key still signs maps").
+			c.addFinding("WARNING", wire.CodeNodeMap, "node", string(n.Name), "a renewal of signing keys has not reached it: its old key still signs maps").
 				setRemedies(RepairNone, giveAdvice("start it, and the master replaces its key within seconds"), adviseRemoval(n))
 		}
 	}
@@ -77,7 +78,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 
 	switch limit, now := ends.Add(pki.Grace), c.readExpiryClock(); {
 	case now.After(limit):
-		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", clocks.FormatTime(ends)).
+		c.reportError(wire.CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", clocks.FormatTime(ends)).
 			setCause("certificates expired too long ago for a renewal", clocks.FormatTime(ends)).
 			setRemedies(RepairNone,
 				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again (this revokes its present keys)"),
@@ -85,13 +86,13 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 				runOnNode(n.Name, "noded join -").WithCondition("then, with the join token"),
 				adviseRemoval(n))
 	case now.After(ends):
-		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s", clocks.FormatTime(ends)).
+		c.reportError(wire.CodeClusterCert, "node", string(n.Name), "its certificates expired %s", clocks.FormatTime(ends)).
 			groupUnder("certificates have expired").
 			setRemedies(RepairNone,
 				giveAdvice("start it before %s, and it renews them automatically within minutes", clocks.FormatTime(limit)),
 				adviseRemoval(n))
 	default:
-		if f := c.checkExpiry(CodeClusterCert, "node", string(n.Name), "the first of its certificates", ends); f != nil {
+		if f := c.checkExpiry(wire.CodeClusterCert, "node", string(n.Name), "the first of its certificates", ends); f != nil {
 			f.setRemedies(RepairNone, giveAdvice("start it, and it renews them automatically"), adviseRemoval(n))
 		}
 	}
@@ -101,7 +102,7 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 	if n.RenewBefore.IsZero() {
 		return
 	}
-	c.addFinding("WARNING", CodeClusterCert, "node", string(n.Name),
+	c.addFinding("WARNING", wire.CodeClusterCert, "node", string(n.Name),
 		"the renewal of "+clocks.FormatTime(n.RenewBefore)+
 			" has not reached it: its old certificates are still accepted").
 		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
@@ -112,11 +113,11 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 func (c *check) checkRAPICertificate(der []byte) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		c.reportError(CodeClusterCert, "cluster", "", "the remote API's own certificate is not readable: %v", err).
+		c.reportError(wire.CodeClusterCert, "cluster", "", "the remote API's own certificate is not readable: %v", err).
 			setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 		return
 	}
-	if f := c.checkExpiry(CodeClusterCert, "cluster", "", "the remote API's own certificate", cert.NotAfter); f != nil {
+	if f := c.checkExpiry(wire.CodeClusterCert, "cluster", "", "the remote API's own certificate", cert.NotAfter); f != nil {
 		f.setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 	}
 }

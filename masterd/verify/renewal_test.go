@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
@@ -106,7 +107,7 @@ func TestSleeperIsTold(t *testing.T) {
 		f.run()
 		var got []*Finding
 		for _, found := range f.report.Findings {
-			if found.Row.Code == CodeClusterCert {
+			if found.Row.Code == wire.CodeClusterCert {
 				got = append(got, found)
 			}
 		}

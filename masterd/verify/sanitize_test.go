@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -66,9 +67,9 @@ func TestHostileAnswerHidesNothing(t *testing.T) {
 func TestWarningsDoNotHideErrors(t *testing.T) {
 	c := &check{s: &state.State{}, out: func(string) {}, reported: reported{counts: map[string]int{}}}
 	for range 2 * maxFindings {
-		c.addFinding("WARNING", CodeNodeSSH, "node", "node1", "x")
+		c.addFinding("WARNING", wire.CodeNodeSSH, "node", "node1", "x")
 	}
-	c.reportError(CodeNodeKey, "node", "node1", "x")
+	c.reportError(wire.CodeNodeKey, "node", "node1", "x")
 	if len(c.findings) != maxFindings+1 || (Report{Findings: c.findings}).OK() {
 		t.Errorf("%d findings", len(c.findings))
 	}

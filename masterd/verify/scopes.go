@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -100,7 +101,7 @@ func (c *check) reportSharedKeys(k *strayKeys) {
 				nodes = append(nodes, p.node)
 			}
 		}
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).setCheck(state.CheckRootKeys).setNodes(nodes).
+		c.addFinding("WARNING", wire.CodeClusterConfig, "cluster", "", text).setCheck(state.CheckRootKeys).setNodes(nodes).
 			setRemedy(RepairNone, "delete the private key on the nodes in scopes, and remove its lines on the others")
 	}
 }

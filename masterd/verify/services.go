@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/services/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -40,10 +41,10 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	if r.Trust != want.Trust {
 		// Report outdated CA files after the problems of individual grants, which may be the cause.
 		const text = "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates"
-		c.adviseOnAuthorityFiles(c.reportNode(n, CodeNodeGrant, text), n)
+		c.adviseOnAuthorityFiles(c.reportNode(n, wire.CodeNodeGrant, text), n)
 	}
 	if r.List != want.List && r.Trust == want.Trust && len(c.findings) == told {
-		c.reportNode(n, CodeNodeGrant, "its services follow an older list of grants").setRemedies(RepairNode, repairRemedy)
+		c.reportNode(n, wire.CodeNodeGrant, "its services follow an older list of grants").setRemedies(RepairNode, repairRemedy)
 	}
 
 	for _, u := range r.Units {
@@ -52,7 +53,7 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 		}
 	}
 	for _, unit := range restarts.ListDead(list, &r) {
-		c.reportNode(n, CodeNodeGrant, "%s", restarts.DescribeDeath(&r, unit)).
+		c.reportNode(n, wire.CodeNodeGrant, "%s", restarts.DescribeDeath(&r, unit)).
 			setRemedies(RepairNone,
 				finding.RunOnNode(n.Name, restarts.FormatStart(&r, unit)),
 				giveAdvice("write restart instead of reload in the grant").WithCondition("if a reload ends the program"))
@@ -66,9 +67,9 @@ func (c *check) reportEvidence(s restarts.Service) {
 		case finding.OK:
 			c.reportNodeNotice(s.Node, "it is not known whether a service uses its newest files", text)
 		case finding.Warning:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(s.Node.Name), text).setRemedies(RepairNone, f.Remedies...)
+			c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(s.Node.Name), text).setRemedies(RepairNone, f.Remedies...)
 		default:
-			c.reportNode(s.Node, CodeNodeGrant, "%s", text).setRemedies(RepairNone, f.Remedies...)
+			c.reportNode(s.Node, wire.CodeNodeGrant, "%s", text).setRemedies(RepairNone, f.Remedies...)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func (c *check) reportEvidence(s restarts.Service) {
 func (c *check) reportStrayGrants(n *state.Node, list *grants.List, r rpc.GrantsReport) {
 	for _, g := range r.Grants {
 		if list.Item(g.Name) == nil {
-			c.reportNode(n, CodeNodeGrant, "still has files of grant %s, which it does not get", g.Name).
+			c.reportNode(n, wire.CodeNodeGrant, "still has files of grant %s, which it does not get", g.Name).
 				setCause("still has files of grants that it does not get", g.Name).setRemedies(RepairNode, repairRemedy)
 		}
 	}
@@ -95,7 +96,7 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		return
 	}
 	if err := c.s.CheckIssuable(c.s.GrantsOf(n.UUID), i); err != nil {
-		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
+		c.reportNode(n, wire.CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
 			setCause("grant "+i.Name+": it can get no certificate", err.Error()).
 			setRemedies(RepairNone, editGrantsRemedy, giveAdvice("rename the node").WithCondition("or"))
 		return
@@ -133,7 +134,7 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 	if g.Problem != "" {
 		text += ": " + g.Problem
 	}
-	f := c.reportNode(n, CodeNodeGrant, "grant %s: %s", i.Name, text).setCause(cause, g.Problem)
+	f := c.reportNode(n, wire.CodeNodeGrant, "grant %s: %s", i.Name, text).setCause(cause, g.Problem)
 	c.adviseOnGrant(f, n, i, g)
 }
 
@@ -183,16 +184,16 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 
 	switch {
 	case !now.Before(g.Ends):
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, clocks.FormatTime(g.Ends)).
+		c.reportNode(n, wire.CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, clocks.FormatTime(g.Ends)).
 			groupUnder("certificates for services have expired").setRemedies(RepairNode, remedies...)
 	case !renews || g.Renews.IsZero() || late < min(renewalGrace, window/4):
 	case late < window/2:
-		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+		c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(n.Name),
 			"grant "+g.Name+": its certificate should have been renewed "+
 				clocks.FormatTime(g.Renews)+", and expires "+clocks.FormatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	default:
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s",
+		c.reportNode(n, wire.CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s",
 			g.Name, clocks.FormatTime(g.Renews), clocks.FormatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	}
@@ -224,15 +225,15 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	switch {
 	case u.FilesGone && grants.CheckUnit(u.Unit) == nil:
 		lost := restarts.DescribeLostFiles(n.Name, u.Unit)
-		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(lost.Text, u.Problem).setRemedies(RepairNone, lost.Remedies...)
+		c.reportNode(n, wire.CodeNodeGrant, "%s", text).setCause(lost.Text, u.Problem).setRemedies(RepairNone, lost.Remedies...)
 	case u.Blocked:
-		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
+		c.reportNode(n, wire.CodeNodeGrant, "%s", text).setCause(cause, detail).
 			setRemedies(RepairNone, giveAdvice("make sure that the other node is online and runs the unit"), c.adviseRestart(n, u.Unit))
 	case u.Pending && c.now.Sub(u.Since).Abs() < patience:
-		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), text).setCause(cause, detail).
+		c.addFinding("WARNING", wire.CodeNodeGrant, "node", string(n.Name), text).setCause(cause, detail).
 			setRemedies(RepairNone, runInCluster("gnt-cluster grants status").WithCondition("the "+action+" is under way; to follow it"))
 	default:
-		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
+		c.reportNode(n, wire.CodeNodeGrant, "%s", text).setCause(cause, detail).
 			setRemedies(RepairNode,
 				runOnNode(n.Name, "systemctl status %s", quoteWord(u.Unit)),
 				giveAdvice("noded repeats the %s until it works", action))

@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -28,7 +29,7 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	case cluster.CodeMapOlder:
 		c.reportNewerMap(n, extractMessage(err))
 	case cluster.CodeTrustExpired, cluster.CodeMapUnconfirmed, cluster.CodeBadSignature:
-		c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), extractMessage(err)).
+		c.reportNode(n, wire.CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), extractMessage(err)).
 			setCause("its candidate map is stale, because it refuses the newest one", extractMessage(err)).
 			setRemedies(RepairNone, health.AdviseTrust(n.Name, c.held.Hash))
 	default:
@@ -50,7 +51,7 @@ func extractMessage(err error) string {
 // policy such a node refuses the state request; under "best_effort" it answers, and flags its map as
 // stale.
 func (c *check) reportStaleMap(n *state.Node) {
-	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
+	c.reportNode(n, wire.CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
 		setCondition(health.Stale).
 		setRemedies(RepairPush, append(health.AdviseSurvivor(c.s),
 			pushRemedy, giveAdvice("check firewalls, and run noded status on the node").WithCondition("if the map stays stale"))...)
@@ -59,7 +60,7 @@ func (c *check) reportStaleMap(n *state.Node) {
 // reportNewerMap reports a node that refuses the master's map as older than its own. "noded trust" would
 // not help, because it accepts no older map either.
 func (c *check) reportNewerMap(n *state.Node, refusal string) {
-	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), refusal).
+	c.reportNode(n, wire.CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), refusal).
 		setCause("claims to have a newer candidate map than the master", refusal).
 		setCondition(health.Fork).
 		setRemedies(RepairNone,
@@ -70,7 +71,7 @@ func (c *check) reportNewerMap(n *state.Node, refusal string) {
 
 // reportOtherMap reports a node whose map has the same version as the master's, but different content.
 func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
-	c.reportNode(n, CodeNodeMap, format, args...).
+	c.reportNode(n, wire.CodeNodeMap, format, args...).
 		groupUnder("enforces another candidate map of the same version").
 		setRemedies(RepairNone,
 			giveAdvice("keep its directory map/ as evidence"),
@@ -80,7 +81,7 @@ func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 
 // reportForkEvidence reports a node that has seen two different signed maps with the same version.
 func (c *check) reportForkEvidence(n *state.Node, of string) {
-	c.reportNode(n, CodeNodeMap,
+	c.reportNode(n, wire.CodeNodeMap,
 		"has evidence of %s that contradict another map of the same version: "+
 			"signing keys were misused, or a voter's disk was copied", of).
 		setCondition(health.Fork).

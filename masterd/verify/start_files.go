@@ -5,6 +5,7 @@ import (
 
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -16,7 +17,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 		return
 	}
 	if report.Unchecked != "" && !c.rejectedByPeers[n.UUID] { // skip if a fault of this masterd is already reported
-		c.addFinding("WARNING", CodeNodeFileCheck, "node", string(n.Name), report.Unchecked).
+		c.addFinding("WARNING", wire.CodeNodeFileCheck, "node", string(n.Name), report.Unchecked).
 			groupUnder("the files of masterd are not checked").setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
 	}
 
@@ -27,7 +28,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 
 		loss := c.describeLoss(n, fault.Kind)
 		cause := loss.DescribeCause()
-		f := c.reportNode(n, CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
+		f := c.reportNode(n, wire.CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
 		f.setCheck(chooseStartCheck(n, fault.Kind))
 		remedies := c.listStartRemedies(fault.Kind)
 

@@ -257,12 +257,12 @@ func (c *check) checkConfig(ctx context.Context) {
 	c.awaitPublished(ctx)
 
 	if c.s.Role(c.s.Master) != cluster.RoleMaster || c.s.Node(c.s.Master) == nil || !c.s.Node(c.s.Master).Flags.MasterCandidate {
-		c.reportError(CodeClusterConfig, "cluster", "", "Master node is not a master candidate").
+		c.reportError(wire.CodeClusterConfig, "cluster", "", "Master node is not a master candidate").
 			setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to CANDIDATE"))
 	}
 
 	if p := roles.Pool(c.s); p.Now < p.Should {
-		c.reportError(CodeClusterConfig, "cluster", "", "Not enough master candidates: actual %d, target %d", p.Now, p.Should).
+		c.reportError(wire.CodeClusterConfig, "cluster", "", "Not enough master candidates: actual %d, target %d", p.Now, p.Should).
 			setRemedies(RepairPool,
 				repairRemedy.WithCondition("if you trust all nodes that are master capable (this makes one of them root on all nodes)"),
 				runInCluster("gnt-node modify --master-candidate=yes NODE").WithCondition("or, to choose a node that you trust"))
@@ -271,13 +271,13 @@ func (c *check) checkConfig(ctx context.Context) {
 	}
 
 	if head := c.s.Head(); head.Hash != c.held.Hash {
-		c.reportError(CodeClusterConfig, "cluster", "", "The newest committed candidate map is %s, the newest published one is %s", head.Version, c.held.At()).
+		c.reportError(wire.CodeClusterConfig, "cluster", "", "The newest committed candidate map is %s, the newest published one is %s", head.Version, c.held.At()).
 			setRemedies(RepairPush, pushRemedy)
 	}
 
 	for _, n := range c.s.SortedNodes() {
 		if !n.Flags.Valid() {
-			c.reportError(CodeClusterConfig, "node", string(n.Name),
+			c.reportError(wire.CodeClusterConfig, "node", string(n.Name),
 				"Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t",
 				n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
 				setRemedies(RepairNone,

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -51,7 +52,7 @@ func (c *check) reportVoterLinks(all []*inboundProbe) {
 			unasked = append(unasked, string(p.from.Name))
 		} else if why := p.reply.MasterdError; why != "" {
 			cause := "cannot connect to the voter " + string(p.to.Name) + ", so the election of a new master may fail"
-			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
+			c.addFinding("WARNING", wire.CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
 				setRemedy(RepairNone, "let all master candidates reach TCP port %d of %s through firewalls and NAT", p.to.Ports.Masterd, p.to.Name)
 		}
 	}

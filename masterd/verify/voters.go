@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/health"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -23,13 +24,13 @@ func (c *check) checkVoters(ctx context.Context) {
 
 	for _, id := range v.MapVoters {
 		if !slices.Contains(v.RaftVoters, id) {
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft").
+			c.reportError(wire.CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft").
 				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 	for _, id := range v.RaftVoters {
 		if !slices.Contains(v.MapVoters, id) {
-			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),
+			c.addFinding("WARNING", wire.CodeClusterConfig, "node", c.nameNode(id),
 				"it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted").
 				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
@@ -41,21 +42,21 @@ func (c *check) checkVoters(ctx context.Context) {
 		case c.ask.IsEvicted(id) && c.s.Node(id) != nil:
 			c.reportCandidate(c.s.Node(id), health.Evicted)
 		case !slices.Contains(inRaft, id):
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes").
+			c.reportError(wire.CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes").
 				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		case c.rejectedByPeers[id]: // an earlier check has reported why this masterd cannot take part
 		case c.ask.RefusesLog(id) && c.s.Node(id) != nil:
 			c.reportCandidate(c.s.Node(id), health.RefusesLog)
 		case c.answers[id].MasterdDamage != "" && c.s.Node(id) != nil:
-			f := c.reportError(CodeClusterConfig, "node", c.nameNode(id), "Its raft state is damaged: %s", c.answers[id].MasterdDamage).
+			f := c.reportError(wire.CodeClusterConfig, "node", c.nameNode(id), "Its raft state is damaged: %s", c.answers[id].MasterdDamage).
 				setCondition(health.MasterdDown).setCause("its raft state is damaged", c.answers[id].MasterdDamage)
 			c.setRekeyRemedy(f, c.s.Node(id))
 		case v.Trouble != nil && v.Trouble(id) != "":
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
+			c.reportError(wire.CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
 				setCondition(health.CannotStore).setCause("cannot vote", v.Trouble(id)).
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
-			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),
+			f := c.addFinding("WARNING", wire.CodeClusterConfig, "node", c.nameNode(id),
 				"its master daemon has not answered recently").setCondition(health.MasterdDown)
 			remedies := health.AdviseMasterd(cluster.Name(c.nameNode(id)))
 			if n := c.s.Node(id); n != nil && c.silent[id] == nil {
@@ -69,14 +70,14 @@ func (c *check) checkVoters(ctx context.Context) {
 				f.setCause(cause.Stored.Text, "masterd does not answer either").Stored.Remedies = own
 			}
 		case slices.Contains(v.RaftNonvoters, id) && !v.CaughtUp(id):
-			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date").
+			c.addFinding("WARNING", wire.CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date").
 				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 
 	for _, id := range inRaft {
 		if !slices.Contains(v.Candidates, id) {
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate").
+			c.reportError(wire.CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate").
 				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
@@ -89,7 +90,7 @@ func (c *check) checkVoters(ctx context.Context) {
 // reportCandidate reports a health condition of candidate n, with the same wording as the cluster
 // status. It sets no automatic repair, because the remedies need an administrator's decision.
 func (c *check) reportCandidate(n *state.Node, condition health.Condition) {
-	c.reportNode(n, CodeClusterConfig, "%s", condition.Describe().Text).
+	c.reportNode(n, wire.CodeClusterConfig, "%s", condition.Describe().Text).
 		setCondition(condition).setRemedies(RepairNone, condition.ListRemediesIn(c.s, n)...)
 }
 

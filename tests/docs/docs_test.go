@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/verify"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/harness/hints"
 )
 
@@ -151,7 +151,7 @@ func constants(t *testing.T, path, pattern string) map[string]bool {
 
 func TestVerifyCodesExist(t *testing.T) {
 	known := map[string]bool{}
-	for _, c := range verify.Codes() {
+	for _, c := range wire.ReportedVerifyCodes {
 		known[c] = true
 	}
 	for name, p := range pages(t) {

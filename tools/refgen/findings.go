@@ -22,7 +22,7 @@ Three families of codes are described elsewhere:
 	p.addHeading("Error codes of verify", "=")
 	p.addText(`"gnt-cluster verify --error-codes" prints these codes, and its option --ignore-errors accepts them.`)
 	codes := p.requireEntries(src.listConstants("masterd/rapi/wire", "GanetiCode"))
-	for _, v := range src.listValues("masterd/verify") {
+	for _, v := range src.listValues("masterd/rapi/wire") {
 		if strings.HasPrefix(v.name, "Code") {
 			codes = append(codes, entry{readString(v.expr), v.comment})
 		}
