@@ -3,7 +3,7 @@ module rolekey
 go 1.27.0
 
 require (
-	filippo.io/age v1.4.0
+	filippo.io/age v1.3.2
 	filippo.io/edwards25519 v1.2.0
 	github.com/BurntSushi/toml v1.6.0
 	github.com/ProtonMail/go-crypto v1.5.2

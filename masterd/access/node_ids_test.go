@@ -12,11 +12,11 @@ import (
 // onReplacement says, for each field of Input that holds IDs of nodes, what happens to its records when
 // other hardware replaces a node's machine.
 var onReplacement = map[string]string{
-	"Revocations.Machines.Node": "the state's recordReplaced adds a record with the former machine's ID",
-	"Revocations.Nodes":         "recordReplaced gives the former machine the node's place in scopes",
-	"Revocations.Disks.Node":    "recordReplaced moves the record",
-	"Revocations.RootKeys":      "recordReplaced moves the record",
-	"Revocations.Sightings":     "recordReplaced moves the record",
+	"Revocations.Machines.Node":  "the state's recordReplaced adds a record with the former machine's ID",
+	"Revocations.Nodes":          "recordReplaced gives the former machine the node's place in scopes",
+	"Revocations.Disks.Node":     "recordReplaced moves the record",
+	"Revocations.RootKeys":       "recordReplaced moves the record",
+	"Revocations.ReportedAccess": "recordReplaced moves the record",
 
 	"Revocations.Keys.Node": "the record stays, and has the incarnation with which findHolder identifies the machine",
 	"Nodes":                 "the leader's followIncarnation moves the answers",
@@ -42,7 +42,7 @@ func TestEveryRecordAboutANodeFollowsItsMachine(t *testing.T) {
 		if onReplacement[field] == "" {
 			t.Errorf("Input.%s holds IDs of nodes, but is not in onReplacement. If it describes a machine, move it when the "+
 				"machine is replaced: in the state's recordReplaced if it is stored, and otherwise to the ID from "+
-				"machines.Installation.Locate. Then list it, with what happens to it", field)
+				"state.Installation.Locate. Then list it, with what happens to it", field)
 		}
 	}
 	for field := range onReplacement {

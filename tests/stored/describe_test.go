@@ -158,7 +158,7 @@ func (d *description) addValue(path string, t types.Type, suffix string) {
 	case hasName(t, statePackage+".JobUpdate") && path != "command/job-update":
 		d.add(path + " like command/job-update" + suffix) // many commands contain a job update
 		return
-	case hasName(t, "encoding/json.RawMessage"):
+	case hasName(t, "encoding/json/jsontext.Value"): // json.RawMessage is an alias of it
 		d.add(path + " raw" + suffix)
 		return
 	case hasMethod(t, "MarshalText") && (hasName(t, "time.Time") || !hasMethod(t, "MarshalJSON")):

@@ -71,10 +71,10 @@ var mentions = []string{
 	"tools/cli/misuse.go",
 	"tools/cli/core/on_master.go CheckOnMaster",
 	"tools/cli/jobs/overview.go nameCommand",
-	"tools/cli/nodes/add.go printAdmission",
+	"tools/cli/nodes/add.go printJoinToken",
 
 	// These repeat the user's own command, and say where it is accepted.
-	"masterd/ops/join_tokens.go checkRemoteAdmission",
+	"masterd/ops/join_tokens.go checkRemoteJoinToken",
 	"masterd/ops/direct.go",
 
 	// These return a bare command, for JSON or for callers that add the condition.
