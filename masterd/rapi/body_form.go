@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 )
 
@@ -63,8 +64,14 @@ func describeObject(t reflect.Type, depth int) string {
 
 // explainTypeError rewords e without the names of Go types. It quotes no value, which may be a secret.
 func explainTypeError(e *json.UnmarshalTypeError) error {
-	// The path in e.Field includes the Go names of embedded structs, so use only its last part.
-	field := e.Field[strings.LastIndex(e.Field, ".")+1:]
+	// e.Field is the path to the value, such as "tags.0". Name its last member, not a position in a list.
+	var field string
+	for part := range strings.SplitSeq(e.Field, ".") {
+		if _, err := strconv.Atoi(part); err != nil {
+			field = part
+		}
+	}
+
 	kind, _, _ := strings.Cut(e.Value, " ")
 	return fmt.Errorf("wrong %s in %s, expected %s", kind, cmp.Or(field, "the body"), describeForm(e.Type, 0))
 }

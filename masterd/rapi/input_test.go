@@ -320,6 +320,7 @@ func TestBodyIsUsedWholeOrRefused(t *testing.T) {
 		{"PUT", "/2/tags", `{"tags":["a"]}`, `wrong object in the body, expected ["STRING", ...]`},
 		{"PUT", role, `{"role":"regular"}`, `curl -d '"regular"'`},
 		{"POST", modify, `{"drained":"yes"}`, "wrong string in drained, expected true|false"},
+		{"POST", "/2/verify", `{"ignore_errors":["ENODESSH",1]}`, "wrong number in ignore_errors, expected"},
 		{"POST", "/2/failover", `"node2"`, `of the form {"to": "STRING"}`},
 		{"POST", "/2/jobs/archive", `{"id":1}`, `of the form {"ids": [INTEGER, ...], "age_seconds": INTEGER}`},
 		{"PUT", "/2/users/amy", `[]`, `{"permission": "STRING", "hash": "BASE64", `},
