@@ -19,8 +19,7 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 
 		b, err := VerifyBeacon(view.Map, env)
 		if err != nil {
-			var fork *ForkError
-			if errors.As(err, &fork) {
+			if fork, ok := errors.AsType[*ForkError](err); ok {
 				k.keepEvidence(fork)
 			}
 			return false, err

@@ -150,8 +150,7 @@ func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) err
 		}
 	}
 
-	var fork *ForkError
-	if errors.As(err, &fork) {
+	if fork, ok := errors.AsType[*ForkError](err); ok {
 		k.keepEvidence(fork)
 	}
 	return err

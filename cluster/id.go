@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"uuid"
 )
 
 // UUID is a random (version 4) identifier in the form of RFC 9562. The zero
@@ -14,13 +14,7 @@ type UUID [16]byte
 type NodeID = UUID
 
 // NewUUID returns a random UUID.
-func NewUUID() UUID {
-	var u UUID
-	_, _ = rand.Read(u[:]) // never fails
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80
-	return u
-}
+func NewUUID() UUID { return UUID(uuid.NewV4()) }
 
 // ParseUUID parses a UUID. It accepts only the canonical form of 36 characters in lower case.
 func ParseUUID(s string) (UUID, error) {

@@ -295,8 +295,7 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 // in use. The server then closes connections with the old certificate, or refuses their calls as
 // unauthorized.
 func (c *Client) usedOldCertificate(l *link, err error) bool {
-	var coded *cluster.Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*cluster.Error](err); ok {
 		switch coded.Code {
 		case cluster.CodeNoCertificate, cluster.CodeNotInMap, cluster.CodeNotInRoster, cluster.CodeNotMaster:
 		default:
@@ -338,8 +337,7 @@ func (e *callError) Unwrap() []error { return []error{e.coded, e.cause} }
 // kept.
 func wrapCallError(node string, err error) error {
 	e := cluster.Errorf(cluster.CodeUnavailable, "%v", err)
-	var coded *cluster.Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*cluster.Error](err); ok {
 		c := *coded
 		e = &c
 	}

@@ -57,8 +57,7 @@ func dialIn(ctx context.Context, dir dirRef, name string) (net.Conn, error) {
 
 // withoutAddr removes the /proc path from an error, because that path means nothing to users.
 func withoutAddr(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

@@ -114,8 +114,7 @@ func (s *Store) Problem() string {
 	}
 
 	// Report only the underlying cause. The rest of the message lists internal functions and pages.
-	var cause *fs.PathError
-	if errors.As(err, &cause) {
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		err = cause.Err
 	}
 	return fmt.Sprintf("%s: %v", s.path, err)

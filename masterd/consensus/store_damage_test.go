@@ -152,8 +152,7 @@ func TestOpenStoreDamaged(t *testing.T) {
 			if err == nil {
 				_, err = Probe(s, d.snapshots(t))
 			}
-			var damage *DamageError
-			if !errors.As(err, &damage) {
+			if _, ok := errors.AsType[*DamageError](err); !ok {
 				t.Fatalf("got %v", err)
 			}
 			if strings.Contains(err.Error(), "runtime error") {

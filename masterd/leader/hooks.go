@@ -62,8 +62,7 @@ func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []ne
 	op.Nodes = hooks.All(l.cfg.Raft.State())
 	report := worker{l.cfg.Nodes, l}.Hooks(ctx, hooks.Call{Op: op, Phase: rpc.HooksPre})
 	err := report.Veto()
-	var veto *hooks.Abort
-	if errors.As(err, &veto) {
+	if veto, ok := errors.AsType[*hooks.Abort](err); ok {
 		return cluster.Errorf(cluster.CodeHooksFailed, "%v", veto)
 	}
 

@@ -134,8 +134,7 @@ func (g *gate) auditRequest(r *http.Request, id string, err error) {
 		Caller: describeCaller(r, id),
 	}.Of(err)
 
-	var plain *statusError
-	if errors.As(err, &plain) {
+	if plain, ok := errors.AsType[*statusError](err); ok {
 		e.Outcome = audit.Refused
 		e.Code = reasons[plain.status]
 	}

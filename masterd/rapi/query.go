@@ -167,8 +167,7 @@ func filterOf(q wire.Query) (*query.Filter, error) {
 	}
 
 	f, err := query.ParseWire(text)
-	var wrong *query.WireError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*query.WireError](err); ok {
 		return nil, badRequest("Invalid filter: " + wrong.Error())
 	}
 	return f, err

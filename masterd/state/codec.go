@@ -46,8 +46,7 @@ func unmarshal(b []byte, v any) error {
 // scrub replaces a JSON type error with one that gives only the field's name. The original error quotes
 // the value, which may be a misplaced secret.
 func scrub(err error) error {
-	var t *json.UnmarshalTypeError
-	if errors.As(err, &t) {
+	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("member %q has the wrong type", t.Field)
 	}
 	return err

@@ -40,8 +40,7 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 // extractMessage returns the message of the cluster.Error in err, without wrapping context such as the
 // node's name. For other errors it returns the full text.
 func extractMessage(err error) string {
-	var e *cluster.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*cluster.Error](err); ok {
 		return e.Message
 	}
 	return err.Error()

@@ -233,8 +233,7 @@ func markSent(err error) error {
 // explainLostTunnel returns the error for a request that got no answer through the tunnel to the
 // master. The error is retryable, unless the tunnel could not be opened at all.
 func explainLostTunnel(cause error) error {
-	var failed *TunnelError
-	if errors.As(cause, &failed) {
+	if failed, ok := errors.AsType[*TunnelError](cause); ok {
 		return failed
 	}
 	return &retryableError{cluster.Errorf(cluster.CodeUnavailable, "the connection to the master was lost"), ElectionLimit, true}
@@ -262,13 +261,11 @@ func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
 // explainUnreachable returns the error for a request that got no answer from the remote API at the URL
 // server. wasSent is false if the request never had a connection.
 func (c *Client) explainUnreachable(server string, err error, wasSent bool) error {
-	var unknown x509.UnknownAuthorityError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return c.explainUnknownCA(server, unknown.Cert)
 	}
 
-	var plain *url.Error
-	if errors.As(err, &plain) {
+	if plain, ok := errors.AsType[*url.Error](err); ok {
 		err = plain.Err
 	}
 	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", server, err)

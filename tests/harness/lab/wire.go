@@ -102,8 +102,7 @@ func kindf(kind, format string, args ...any) error {
 // preserved.
 func toWire(err error) *labError {
 	out := &labError{Text: err.Error()}
-	var e *labError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*labError](err); ok {
 		out.Kind = e.Kind
 	}
 	return out

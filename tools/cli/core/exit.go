@@ -46,12 +46,11 @@ func IsUnanswered(err error) bool {
 
 // FindExitCode returns the exit code for err, which is console.ExitOK if err is nil.
 func FindExitCode(err error) int {
-	var exit *console.ExitError
 	if err == nil {
 		return console.ExitOK
 	}
 
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*console.ExitError](err); ok {
 		return exit.Code
 	}
 	if errors.As(err, new(*console.UnknownFieldError)) {

@@ -97,8 +97,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 		err = writeWhole(path, receive)
 	}
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
-		var local *os.PathError
-		if !errors.As(err, &local) {
+		if _, ok := errors.AsType[*os.PathError](err); !ok {
 			return a.Client.ExplainSilence(ctx, err)
 		}
 	}
