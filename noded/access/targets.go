@@ -10,10 +10,10 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
+	"rolekey/internal/loopback"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/fault"
 	"rolekey/noded/sshd"
-	"rolekey/noded/sshprobe"
 	"rolekey/noded/system"
 	"rolekey/sshkeys"
 )
@@ -106,7 +106,7 @@ func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, kno
 	if blocks || !known {
 		return nil, errPenalty
 	}
-	return sshprobe.NewLoopbackDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
 
 func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
@@ -127,5 +127,5 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 		}
 	}
 
-	return sshprobe.NewLoopbackDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/loopback"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/sshd"
@@ -77,7 +78,7 @@ func (c *Command) Tried(key []byte) bool {
 // first connects from a loopback address. If that attempt does not succeed, prove connects from this
 // node's address, because sshd may admit root only from certain addresses.
 func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
-	if from := sshprobe.PickLoopbackAddress(at.Addr()); from.IsValid() {
+	if from := loopback.PickAddress(at.Addr()); from.IsValid() {
 		first, cancel := slack.WithTimeout(ctx, changeTime/2)
 		defer cancel()
 		if _, err := c.proveFrom(first, set, at, from); err == nil {

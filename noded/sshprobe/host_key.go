@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/loopback"
 	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 )
@@ -26,7 +27,7 @@ var errShown = errors.New("host key shown")
 // sshd is on this machine, ShowsKey connects from a loopback address. The default source address is
 // used only if sshd does not answer that connection.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
-	dialer := NewLoopbackDialer(at.Addr())
+	dialer := loopback.NewDialer(at.Addr())
 	answered, err := scanHostKey(ctx, dialer, at, want)
 	if !answered && dialer.LocalAddr != nil {
 		// Retry from the default address, because a firewall or hosts.deny may refuse the loopback

@@ -31,7 +31,7 @@ var basicTestSupport = []string{
 // restrictions below apply to these packages, too.
 var openToCommands = []string{
 	"masterd", "masterd/backup", "masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/roles",
-	"masterd/state", "noded", "noded/identity", "noded/sshprobe",
+	"masterd/state", "noded", "noded/identity",
 }
 
 // A layer is a group of packages within one top folder.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/loopback"
 	"rolekey/internal/report/textform"
-	"rolekey/noded/sshprobe"
 	"rolekey/sshkeys"
 )
 
@@ -62,7 +62,7 @@ func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
 	if err := errors.Join(namesErr, nodesErr, portsErr); err != nil || len(nodes[self]) == 0 {
 		return nil, cmp.Or(err, ErrNoGaneti)
 	}
-	dialer := sshprobe.NewLoopbackDialer(nodes[self][0])
+	dialer := loopback.NewDialer(nodes[self][0])
 	dialer.Timeout = handshakeTimeout
 	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(nodes[self][0].String(), cmp.Or(indexPairs(ports)[string(self)], "22")))
 }

@@ -1,4 +1,7 @@
-package sshprobe
+// Package loopback picks the source address for connections to the local sshd that end without a login.
+// sshd, sshguard and fail2ban block the source addresses of such connections, so the address must not
+// be one that is used for traffic between machines.
+package loopback
 
 import (
 	"math/rand/v2"
@@ -7,14 +10,10 @@ import (
 	"slices"
 )
 
-// This file picks the source address for connections to the local sshd that end without a login. sshd,
-// sshguard and fail2ban block the source addresses of such connections, so the address must not be one
-// that is used for traffic between machines.
-
-// PickLoopbackAddress returns a loopback source address for a connection to one of this machine's addresses.
+// PickAddress returns a loopback source address for a connection to one of this machine's addresses.
 // For IPv4 it picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice.
 // It returns the zero address if the destination is not known to belong to this machine.
-func PickLoopbackAddress(to netip.Addr) netip.Addr {
+func PickAddress(to netip.Addr) netip.Addr {
 	to = to.Unmap()
 	switch {
 	case !isLocal(to):
@@ -25,9 +24,9 @@ func PickLoopbackAddress(to netip.Addr) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// NewLoopbackDialer returns a dialer that connects from the address that PickLoopbackAddress returns, if there is one.
-func NewLoopbackDialer(to netip.Addr) *net.Dialer {
-	from := PickLoopbackAddress(to)
+// NewDialer returns a dialer that connects from the address that PickAddress returns, if there is one.
+func NewDialer(to netip.Addr) *net.Dialer {
+	from := PickAddress(to)
 	if !from.IsValid() {
 		return new(net.Dialer)
 	}
