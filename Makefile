@@ -17,7 +17,7 @@ LESSGC := GOGC=400
 DEADCODE := .cache/tools/golang.org/x/tools/cmd/deadcode@v0.54.0/deadcode
 GOFUMPT := .cache/tools/mvdan.cc/gofumpt@v0.12.0/gofumpt
 GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.11.0/govulncheck
-NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2/nfpm
+NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1/nfpm
 STATICCHECK := .cache/tools/honnef.co/go/tools/cmd/staticcheck@v0.8.2/staticcheck
 
 ##@ Build
