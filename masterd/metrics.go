@@ -261,9 +261,10 @@ func collectRemaining(add monitor.Add, list remaining.List) {
 	}
 	// Start with the series that alerts refer to, so that they are reported as 0 rather than absent.
 	counts := map[kind]int{
-		{remaining.Open, remaining.Unreachable}:      0,
-		{remaining.Listed, remaining.KnownRoot}:      0,
-		{remaining.Listed, remaining.RemovedMachine}: 0,
+		{remaining.Open, remaining.Unreachable}:            0,
+		{remaining.Waiting, remaining.UsedAfterRevocation}: 0,
+		{remaining.Listed, remaining.KnownRoot}:            0,
+		{remaining.Listed, remaining.RemovedMachine}:       0,
 	}
 	for _, e := range list.OmitNotices() {
 		counts[kind{e.Severity, e.Reason}]++
