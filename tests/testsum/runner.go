@@ -129,8 +129,10 @@ func (r *runner) usesRaceDetector() bool {
 // runWithRaceDetector runs packages with the race detector. It then reruns, without the detector, the
 // tests that skipped themselves by calling suite.AvoidRaceDetector.
 func (r *runner) runWithRaceDetector(packages []string) error {
-	env := []string{lessGC, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
-	if err := r.runBatch(batch{packages, checkout.ListRaceFlags(), env}); err != nil {
+	env := []string{lessGC, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50", checkout.RaceExperiment}
+	// The programs that tests build must not inherit the experiment.
+	flags := append(checkout.ListRaceFlags(), "-exec=env -u GOEXPERIMENT")
+	if err := r.runBatch(batch{packages, flags, env}); err != nil {
 		return err
 	}
 	var g errgroup.Group

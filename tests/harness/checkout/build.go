@@ -39,7 +39,8 @@ var (
 	LabPrograms = &Artifact{name: "lab", makeArgs: []string{"programs", withSlack}}
 	// RacePrograms are LabPrograms with the race detector, which needs a C compiler.
 	RacePrograms = &Artifact{name: "race", makeArgs: []string{
-		"programs", "PROGRAMS=rolekey", withSlack, "CGO_ENABLED=1", "GOFLAGS=" + strings.Join(ListRaceFlags(), " "),
+		"programs", "PROGRAMS=rolekey", withSlack, "CGO_ENABLED=1", RaceExperiment,
+		"GOFLAGS=" + strings.Join(ListRaceFlags(), " "),
 	}}
 	// Packages are the two Debian packages, in the subdirectory packages.
 	Packages = &Artifact{name: "debian", makeArgs: []string{"deb", "deb-client", "PROGRAMS=rolekey"}}
@@ -48,6 +49,11 @@ var (
 	// ARM64Program is the program rolekey for arm64.
 	ARM64Program = &Artifact{name: "arm64", makeArgs: []string{"programs", "PROGRAMS=rolekey", "GOARCH=arm64"}}
 )
+
+// RaceExperiment is the environment variable that a build with [ListRaceFlags] needs. Without it, the
+// libraries that are not instrumented allocate small objects without telling the race detector. The
+// detector then reports a race between such an object and the previous user of its memory.
+const RaceExperiment = "GOEXPERIMENT=nosizespecializedmalloc"
 
 // ListRaceFlags returns the go command's flags for building with the race detector. To save time, they
 // exclude purely computational libraries from instrumentation, and disable the checks of unsafe
