@@ -56,6 +56,11 @@ func startPlantedSite(t *testing.T, bin string) *plantedSite {
 		m.Must(t, "mkdir -p .ssh; sed s/planted/emergency/ "+emergency+".pub >>.ssh/authorized_keys")
 	}
 
+	// sshd counts each offer of a key as a failed login, and would block the node that makes them.
+	for _, m := range all {
+		m.Must(t, "echo 'PerSourcePenaltyExemptList 192.0.2.0/24' >/etc/ssh/sshd_config.d/05-offers.conf; systemctl restart ssh")
+	}
+
 	s.change("gnt-cluster init cluster.example.com --no-recovery-key --candidate-pool-size 1")
 	for node := 1; node < len(s.nodes); node++ {
 		s.joinNode(node)

@@ -24,8 +24,10 @@ configure() { printf '%s\n' "$@" >/etc/ssh/sshd_config.d/10-site.conf; systemctl
 	useConnection = "$ssh -S $p.sock -oProxyCommand=false own@$node sudo true"
 	endConnection = "loginctl terminate-user own"
 
-	// loginAsRoot succeeds even if noded ends the session at once, because a command may be faster.
-	loginAsRoot = `log=$($ssh -v root@$node true 2>&1) || grep 'Server accepts key' <<<"$log"`
+	// offerToRoot succeeds if sshd accepts the key for root. It gives ssh only the public key, so no login
+	// follows. A login would be listed as the use of a revoked key, and that entry would hide a false
+	// "All is well".
+	offerToRoot = `log=$(${ssh}.pub -v root@$node true 2>&1) || grep 'Server accepts key' <<<"$log"`
 
 	// openConnection deletes the key from the account, so that only the connection is left.
 	openConnection = `$ssh -M -S $p.sock -f own@$node sleep infinity >/dev/null 2>&1
@@ -33,14 +35,14 @@ $ssh -S $p.sock own@$node rm .ssh/authorized_keys`
 )
 
 var (
-	noWay = plantedWay{name: "no way in", use: loginAsRoot}
+	noWay = plantedWay{name: "no way in", use: offerToRoot}
 
 	handWrittenLine = plantedWay{
 		name:      "hand-written line",
 		reason:    "unmanaged-line",
 		opensRoot: true,
 		plant:     writeLine,
-		use:       loginAsRoot,
+		use:       offerToRoot,
 		close:     deleteLine,
 	}
 	keyCommand = plantedWay{
@@ -50,7 +52,7 @@ var (
 		isSource:  true,
 		prepare:   ": >/etc/ssh/directory; configure 'AuthorizedKeysCommand /usr/bin/cat /etc/ssh/directory' 'AuthorizedKeysCommandUser nobody'",
 		plant:     "cat $p.pub >/etc/ssh/directory",
-		use:       loginAsRoot,
+		use:       offerToRoot,
 		close:     "configure",
 	}
 	accountCopy = plantedWay{
@@ -81,7 +83,7 @@ var (
 		reason:    "machine-key",
 		ofMachine: true,
 		plant:     writeLine,
-		use:       loginAsRoot,
+		use:       offerToRoot,
 		close:     deleteLine,
 	}
 	machineKeyInAccount = plantedWay{
