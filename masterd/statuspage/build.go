@@ -45,6 +45,7 @@ func Build(f *Facts) *Status {
 		route:       finding.RouteOverAPI(s.Params.RAPIMayPromote, s.Params.MovesMaster(), s.GanetiMode()),
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
+	out.HasGaps = len(h.NotChecked) > 0
 	if m := s.HeadMap(); m != nil {
 		out.Map = Propagation{Version: s.Head().Version.String(), Issued: m.Issued}
 	}

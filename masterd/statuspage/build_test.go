@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/report/finding"
+	"rolekey/internal/report/remaining"
 	"rolekey/internal/report/textform"
 	"rolekey/masterd/health"
 	"rolekey/masterd/opcode"
@@ -58,6 +60,23 @@ func (f *field) buildAt(now time.Time) *Status {
 func (f *field) assess() *Facts {
 	f.Health = health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: f.Contacts})
 	return &f.Facts
+}
+
+// The figure for remaining access must not be a bare 0 while a check has given no answer.
+func TestGapsQualifyTheCountOfRemainingAccess(t *testing.T) {
+	f := newField(t)
+	if f.build().HasGaps {
+		t.Error("got gaps in a cluster where all was checked")
+	}
+
+	f.Health.NotChecked = finding.List{remaining.DescribeUnchecked("an sshd", nil)}
+	s := Build(&f.Facts)
+	for reader, status := range map[string]*Status{"admin": s, "read": s.ForReaders()} {
+		data, err := json.Marshal(status)
+		if err != nil || !strings.Contains(string(data), `"has_gaps":true`) {
+			t.Errorf("with the permission %s: got %s and %v, want has_gaps", reader, data, err)
+		}
+	}
 }
 
 func TestFirstLines(t *testing.T) {

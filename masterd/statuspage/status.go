@@ -48,6 +48,7 @@ type Status struct {
 
 	Remaining     []Remaining  `json:"remaining"`                // revoked access that may still work; nil except on the master
 	MoreRemaining int          `json:"more_remaining,omitempty"` // number of entries omitted from Remaining
+	HasGaps       bool         `json:"has_gaps,omitempty"`       // a check gave no answer, so Remaining may be incomplete
 	Connections   *Connections `json:"connections"`              // nil if this candidate has no data on SSH connections
 
 	public health.Verdict // the headline and findings for callers without the permission "admin"

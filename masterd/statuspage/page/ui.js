@@ -212,8 +212,7 @@ function showFigures() {
     list.push(["shortest lease", left(leases[0])]);
     if (data.remaining) {
       const found = count.format(data.remaining.length + (data.more_remaining || 0));
-      const hasGaps = (data.findings || []).some((f) => f.code === "not-checked");
-      list.push(["remaining access", hasGaps ? found + " found" : found]);
+      list.push(["remaining access", data.has_gaps ? found + " found" : found]);
     }
   } else {
     list.push(["newest map", data.map.version]);
