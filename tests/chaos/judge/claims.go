@@ -109,6 +109,7 @@ type findingJSON struct {
 	Code, Text string
 	Subjects   []subjectJSON
 	Until      *string
+	Facts      []findingJSON // on the page, the further findings about a node that is down
 }
 
 type subjectJSON struct{ Kind, Name, Detail string }
@@ -145,7 +146,7 @@ func (t *Trial) readJSON(text string) claims {
 	}
 
 	for _, f := range slices.Concat(out.Findings, out.NotChecked) {
-		if strings.Contains(f.Text, notChecked) {
+		if f.saysNotChecked() {
 			c.alarms = true
 			c.unchecked = c.unchecked || f.isAbout(t.Node)
 		}
@@ -157,6 +158,10 @@ func (t *Trial) readJSON(text string) claims {
 
 	c.none = c.isList && !c.dated && !c.endless && !c.unchecked
 	return c
+}
+
+func (f findingJSON) saysNotChecked() bool {
+	return strings.Contains(f.Text, notChecked) || slices.ContainsFunc(f.Facts, findingJSON.saysNotChecked)
 }
 
 // isAbout reports whether a finding is about a machine, or about the whole cluster. The page has

@@ -70,6 +70,7 @@ func TestClaimsOfOneOutput(t *testing.T) {
 			makeStatus(`"remaining":1,"findings":[` + lineFinding + `]`),
 			makeStatus(`"remaining":0,"not_checked":[` + gapFinding + `]`),
 			makeStatus(`"remaining":[],"findings":[{"text":"n2: not checked: an sshd"}]`),
+			makeStatus(`"remaining":[],"findings":[{"text":"n2: does not answer","facts":[{"text":"not checked: a node"}]}]`),
 			makeStatus(`"remaining":null`),
 		},
 		RuleNone: {
