@@ -152,8 +152,26 @@ func (s *debianSite) playRemoval(t *testing.T, e sideEntry, node int, restart bo
 	h.Calls = []judge.Call{{Credential: name, Way: e.way, Node: m.Name, Begin: 5, End: 6, Accepted: r.Code == 0}}
 	t.Logf("%s on %s, restart %t, options %q: works %t, listed %v", e.name, m.Name, restart, options, r.Code == 0, h.Listings[0].Entries)
 	m.Must(t, shell+e.close+"\npgrep -fx 'sleep infinity'")
-	s.nodes[0].Await(t, "gnt-cluster remaining")
+	siteWait.UntilTrue(t, "an empty list of remaining access", func() bool { return s.dismissUses(t) })
 	return slices.DeleteFunc(judge.Check(h), func(f judge.Fault) bool { return f.Rule != judge.RuleListed && f.Rule != judge.RuleComplete })
+}
+
+// dismissUses dismisses the entries for the runner's own logins with revoked keys, which nothing else
+// ends. It reports whether "gnt-cluster remaining" had exited with 0.
+func (s *debianSite) dismissUses(t *testing.T) bool {
+	r, err := s.nodes[0].Run(t.Context(), "gnt-cluster remaining --json")
+	var list struct{ Remaining []entryJSON }
+	if err != nil || json.Unmarshal([]byte(r.Stdout), &list) != nil {
+		t.Fatalf("gnt-cluster remaining: %+v, %v", r, err)
+	}
+
+	for _, e := range list.Remaining {
+		if e.Reason == "used-after-revocation" {
+			s.nodes[0].Must(t, "gnt-cluster remaining dismiss "+e.ID)
+		}
+	}
+
+	return r.Code == 0
 }
 
 // TestRemovalsSystemd plays random removals with side entries. A seed alone plays twenty.
