@@ -53,8 +53,8 @@ type assessment struct {
 	sourceDismissals sourceDismissals // cache of getSourceDismissals
 }
 
-// position holds the Version and Time of a state.CompletedRevocations, without its Except list, for use as a map
-// key.
+// position holds the Version and Time of a state.CompletedRevocations, without its Except list, for use
+// as a map key.
 type position struct {
 	version cluster.Version
 	time    time.Time

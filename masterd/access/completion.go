@@ -58,8 +58,7 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 // holds each node's record of its completed revocations.
 //
 // The largest group comes first. That group's Nodes field is nil, which means all nodes that are in no
-// other group. The second result is true if any node's completion record differs from the one saved in the
-// state.
+// other group. The second result is true if any node's completion record differs from the saved one.
 func (a *assessment) groupCompletions(all map[cluster.NodeID]state.CompletedRevocations) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
@@ -88,9 +87,9 @@ func (a *assessment) findStoredCompletion(id cluster.NodeID) state.CompletedRevo
 	return a.defaultCompletion
 }
 
-// computeCompletion returns the node's new completion record: the revocations that are complete on
-// the node. It combines the saved completion record with the node's latest replies. Later masters will rely on
-// the result, so the completion record advances only if the node has saved its map to disk.
+// computeCompletion returns the node's new completion record: the revocations that are complete on the
+// node. It combines the saved completion record with the node's latest replies. Later masters will rely
+// on the result, so the record advances only if the node has saved its map to disk.
 //
 // Keys that may still work on the node go into the Except list. If that list would exceed
 // state.MaxExceptions, the result is the zero CompletedRevocations, which marks no revocation as complete.

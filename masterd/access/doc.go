@@ -32,13 +32,13 @@
 // The absence of a key from a report is evidence only if the report is complete, and the node had
 // enforced the revocation before the master requested the report.
 //
-// A completion record ([state.CompletedRevocations]) is the stored result of acknowledgements and reports: it records
-// which revocations a node has completed. It keeps these revocations off the list when the node fails
-// or the master changes. It does not hide what a later report finds, and it does not apply to a node
-// that has gone back to a map from before the revocation.
+// A completion record ([state.CompletedRevocations]) is the stored result of acknowledgements and
+// reports: it says which revocations a node has completed. It keeps these revocations off the list when
+// the node fails or the master changes. It does not hide what a later report finds, and it does not apply
+// to a node that has gone back to a map from before the revocation.
 //
-// A record of reported access ([remaining.ReportedAccess]) is the opposite: a stored record of access that a report has shown.
-// That access stays on the list until the same check has run again, even if the machine is removed.
+// A [remaining.ReportedAccess] is the opposite: a stored record of access that a report has shown. That
+// access stays on the list until the same check has run again, even if the machine is removed.
 //
 // The passing of time is weaker evidence. A key is treated as expired only after a margin for the
 // node's clock, and expiry does not close the connections that an SSH key has opened. A dismissal
@@ -51,10 +51,10 @@
 //
 // # Unknown and not checked
 //
-// Missing evidence takes two forms. The first is an entry with the reason [remaining.Unknown]. A
-// person's key gets such an entry if a node enforces the revocation, but the node's report is missing
-// or incomplete. The master then requests another report, the node's completion record does not cover the key,
-// and the command that removes the person exits with 3. A node's key gets such an entry if the
+// Missing evidence takes two forms. The first is an entry with the reason [remaining.Unknown]. A person's
+// key gets such an entry if a node enforces the revocation, but the node's report is missing or
+// incomplete. The master then requests another report, the node's completion record does not cover the
+// key, and the command that removes the person exits with 3. A node's key gets such an entry if the
 // report is missing or its list of key files is incomplete, but not for an incomplete list of logins.
 //
 // The second form is a gap: a check that produced no result, for example because an sshd did not reply
@@ -62,8 +62,8 @@
 // notice changes no exit status and does not hold back a completion record. But it turns "none" into "none
 // found; not checked: ...".
 //
-// A missing report is also a gap, even on a node with a completion record. The summary for a node that has lost
-// its role treats a missing report only as a gap; see [Proof.IsHeld].
+// A missing report is also a gap, even on a node with a completion record. The summary for a node that
+// has lost its role treats a missing report only as a gap; see [Proof.IsHeld].
 //
 // # What "none" requires
 //

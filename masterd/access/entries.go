@@ -21,8 +21,7 @@ const (
 	maxNames   = 10
 )
 
-// entries collects access paths (ways in which a revoked credential may still work), grouped by the list
-// entry into which they will be merged.
+// entries collects access paths, grouped by the list entry into which they will be merged.
 type entries map[entryKey][]accessPath
 
 func (e entries) add(f accessPath) { e[f.entryKey] = append(e[f.entryKey], f) }
@@ -71,8 +70,8 @@ func (e entries) split(dismissedIDs map[string]bool, identify func([]accessPath)
 	return listed, dismissed
 }
 
-// mergeAccessPaths builds one entry of the remaining-access list from access paths with the same entryKey.
-// Each access path is one way in which a revoked credential may still work.
+// mergeAccessPaths builds one entry of the remaining-access list from access paths with the same
+// entryKey.
 //
 // The access paths may concern a mix of expired keys and working keys. The entry then takes its text,
 // expiry and remedies only from the working keys.
@@ -149,10 +148,9 @@ func selectIDsToDismiss(e remaining.Entry, all []accessPath, details []string) (
 	return ids
 }
 
-// mergeRemedies combines the remedies of several access paths (ways in which a revoked credential may
-// still work). It uses at most maxDetails access paths, not counting those that add nothing new. Of a
-// repeated remedy, only the last occurrence is kept. If a suggested dismiss command has no ID yet, the
-// given IDs are inserted.
+// mergeRemedies combines the remedies of several access paths. It uses at most maxDetails of the paths,
+// not counting those that add nothing new. Of a repeated remedy, only the last occurrence is kept. If a
+// suggested dismiss command has no ID yet, the given IDs are inserted.
 func mergeRemedies(all []accessPath, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {

@@ -234,8 +234,8 @@ func (r *Report) DropRefusals(keys []string) {
 	}
 }
 
-// listRefused returns a CompletedRevocations that covers the revoked keys which sshd was refusing at the time of
-// r, and which therefore cannot have opened a later connection. The result covers nothing if r is
+// listRefused returns a completion record that covers the revoked keys which sshd was refusing at the
+// time of r, and which therefore cannot have opened a later connection. The result covers nothing if r is
 // inconclusive.
 func (r *Report) listRefused() state.CompletedRevocations {
 	isInconclusive := r.hasProblems() || len(r.RootKeys.Shared) > 0

@@ -14,11 +14,11 @@ import (
 )
 
 // A node's access report is replaced by the next one, and is lost when the master changes. This file
-// extracts from a report the access that was found and must not be forgotten.
-// unanswered.go keeps them on the list of remaining access until a later report has repeated the check.
+// extracts from a report the access that was found and must not be forgotten. unanswered.go keeps that
+// access on the list of remaining access until a later report has repeated the check.
 
-// Limits on the records of reported access that the state stores. If a key's
-// record of reported access does not fit, a later master reports the key as unknown or not checked.
+// Limits on the records of reported access that the state stores. If the record for a key does not fit, a
+// later master reports the key as unknown or not checked.
 const (
 	maxAllReportedAccess     = 8192
 	maxCommandReportedAccess = 256 // limit per raft command, to stay well below state.MaxCommand
@@ -139,11 +139,11 @@ func (m *member) describeReportedAccess(f accessPath) remaining.ReportedAccess {
 	return s
 }
 
-// selectUnstoredReportedAccess determines which records of reported access must be
-// saved in the replicated state. It returns the current records of reported access of each node or removed machine whose
-// saved records of reported access are outdated. The result is limited to what fits into one raft command.
+// selectUnstoredReportedAccess determines which records of reported access must be saved in the
+// replicated state. It returns the current records of each node or removed machine whose saved records
+// are outdated. The result is limited to what fits into one raft command.
 //
-// The parameter members holds the records of reported access of the current nodes, and is modified.
+// The parameter members holds the reported access of the current nodes, and is modified.
 func (a *assessment) selectUnstoredReportedAccess(
 	members map[cluster.NodeID][]remaining.ReportedAccess,
 ) map[cluster.NodeID][]remaining.ReportedAccess {

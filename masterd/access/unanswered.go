@@ -125,9 +125,9 @@ func (m *member) mayNeverAnswer(s remaining.ReportedAccess) bool {
 	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(fault.UncheckedSSHD, "")
 }
 
-// restoreAccessPaths converts s, a saved record of access seen on the node, back into items for the list
-// of remaining access. The items have no remedies, and are merged into the same entries as when the
-// node reported the access. The result is empty if the access has expired or has been granted again.
+// restoreAccessPaths converts s, a saved record of access seen on the node, back into access paths. The
+// paths have no remedies, and are merged into the same entries as when the node reported the access. The
+// result is empty if the access has expired or has been granted again.
 func (m *member) restoreAccessPaths(s remaining.ReportedAccess) (list []accessPath) {
 	var expiry time.Time
 	if s.Expires != 0 {

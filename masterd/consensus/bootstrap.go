@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Bootstrap bootstraps a cluster by writing its initial state as a raft snapshot, with server id as the
+// Bootstrap creates a raft cluster by writing its initial state as a raft snapshot, with server id as the
 // only voter. Raft starts from this snapshot like from any other, so bootstrapping needs no election.
 //
 // For a new cluster, index and term are 1. For a state that comes from an earlier raft log, they must

@@ -18,7 +18,7 @@
 //
 //   - The leader is the server that raft has elected. The master is the node that the signed map
 //     lists as such. A newly elected leader has yet to become master.
-//   - An [LeaderTerm] is a pair of a raft server and a term, usually a leader and its term.
+//   - A [LeaderTerm] is a pair of a raft server and a term, usually a leader and its term.
 //   - A [Stance] is one server's view of who leads, which the other servers can query.
 //   - A pause is a back-off period for one server, during which this node refuses certain
 //     messages from that server or does not repeat a check on it.

@@ -309,7 +309,7 @@ func leaderOf(t *testing.T, boxes ...*box) *box {
 	return found
 }
 
-// joinToken proposes a real command, for node i.
+// joinToken proposes a real command, which creates a join token for node i.
 func (b *box) joinToken(ctx context.Context, i int) (state.Result, error) {
 	lab := statetest.Lab{TB: b.t, S: b.node.State(), Now: statetest.Epoch, Index: b.node.LastIndex()}
 	return b.node.Propose(ctx, state.KindJoinTokenCreate, state.JoinTokenCreate{Record: lab.Record(i)}, meta())

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// LogPosition is a position in the log.
+// LogPosition identifies an entry of the raft log by its index and term.
 type LogPosition struct{ Index, Term uint64 }
 
 // history reads the stored log and snapshots to determine how much of the log the state machine has

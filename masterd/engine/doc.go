@@ -22,9 +22,9 @@
 // # Order and cancellation
 //
 // Jobs run one at a time, in the order of their IDs. However, a revocation submitted by root on the
-// master runs ahead of other jobs (order.go), which are then called superseded. The revocation cancels
-// the superseded jobs that could undo it (superseded.go). A job can be canceled until it has committed
-// a change. After that, it continues to the end of its current operation.
+// master runs ahead of other jobs (order.go). The revocation cancels the waiting jobs that it supersedes,
+// such as those that could undo it (superseded.go). A job can be canceled until it has committed a
+// change. After that, it continues to the end of its current operation.
 //
 // # The end of a job
 //

@@ -16,8 +16,8 @@ import (
 )
 
 // A revocation by root on the master runs ahead of other users' jobs. If it revokes a node's access, it
-// cancels the superseded jobs that could restore that access. If it lowers or removes a person's
-// permission, it cancels that person's waiting jobs.
+// cancels the earlier jobs that are still waiting and could restore that access. If it lowers or removes
+// a person's permission, it cancels that person's waiting jobs.
 //
 // The jobs are canceled before the revocation is committed, so that no later master runs them. A
 // revocation may have nothing to commit, so the cancellation is repeated at the end.

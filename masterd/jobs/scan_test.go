@@ -19,7 +19,7 @@ import (
 
 const slowScan = 5 * time.Second
 
-// scanNodes takes long for a scan that leaves out slowNode.
+// ScanNodes takes the time slowScan if the scan leaves out slowNode.
 func (w *queueWorld) ScanNodes(ctx context.Context, except []cluster.NodeID) {
 	if slices.Contains(except, w.slowNode) {
 		_ = engine.AwaitChannel(ctx, time.After(slowScan))

@@ -57,8 +57,8 @@ func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 	return nil
 }
 
-// firstContact completes a new node's join when the node first calls as a member. It marks the
-// join token record as used, which invalidates the join token.
+// firstContact completes a new node's join when the node first calls as a member. It marks the node's
+// join token as spent, which invalidates the token.
 func (s *Server) firstContact(ctx context.Context, call Call) error {
 	st := s.master.State()
 	n := st.Node(call.Node)

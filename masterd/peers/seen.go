@@ -127,8 +127,7 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	return reply, nil
 }
 
-// encodeLeaderTerm converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
-// value.
+// encodeLeaderTerm converts o to the form used in RPC replies. It returns nil for the zero value.
 func encodeLeaderTerm(o consensus.LeaderTerm) *rpc.Office {
 	if o == (consensus.LeaderTerm{}) {
 		return nil
@@ -136,8 +135,7 @@ func encodeLeaderTerm(o consensus.LeaderTerm) *rpc.Office {
 	return &rpc.Office{Term: o.Term, Leader: string(o.Leader)}
 }
 
-// decodeLeaderTerm converts a leader and its term from the form used in RPC replies. It returns the zero value for
-// nil.
+// decodeLeaderTerm converts o from the form used in RPC replies. It returns the zero value for nil.
 func decodeLeaderTerm(o *rpc.Office) consensus.LeaderTerm {
 	if o == nil {
 		return consensus.LeaderTerm{}

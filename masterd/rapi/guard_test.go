@@ -136,7 +136,7 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 	}
 }
 
-// checkedOffice is a backend with CheckIsMaster, as masterd's is.
+// checkedOffice is a backend whose CheckIsMaster returns err.
 type checkedOffice struct {
 	Backend
 	err error

@@ -74,7 +74,7 @@ func issuedAt(e ChainEntry) time.Time {
 }
 
 // extend appends e to a copy of the given chain of maps, and returns the copy. The original is shared
-// with older states and stays unchanged. All entries with the Authority flag are kept. Of the other
+// with older states and stays unchanged. All entries with the ChangesSigners flag are kept. Of the other
 // entries, at most the newest ChainRecent are kept.
 func extend(chain []ChainEntry, e ChainEntry) []ChainEntry {
 	out := make([]ChainEntry, 0, len(chain)+1)

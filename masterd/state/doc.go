@@ -28,13 +28,13 @@
 // records each credential that was removed or restricted, with the version of the map that made the
 // change. No command writes such a record itself, so a new kind of command cannot omit one.
 //
-// A record shows that a credential must be refused, not that the nodes do refuse it. A [CompletedRevocations]
-// supplies that evidence. It records that a node refuses all keys that were revoked up to some map, and
-// has reported no other authorized_keys line, connection or process of these keys. The master commits
-// completion records, so that its successor can treat old revocations as complete even on a node that is down.
-// It also commits the remaining access that nodes have reported. Package
-// masterd/access computes the list of remaining access from the records, the completion records and
-// the nodes' reports.
+// Such a record shows that a credential must be refused, not that the nodes do refuse it. A completion
+// record ([CompletedRevocations]) supplies that evidence. It states that a node refuses all keys that
+// were revoked up to some map, and has reported no other authorized_keys line, connection or process of
+// these keys. The master commits completion records, so that its successor can treat old revocations as
+// complete even on a node that is down. It also commits the remaining access that nodes have reported.
+// Package masterd/access computes the list of remaining access from the records of revoked credentials,
+// the completion records and the nodes' reports.
 //
 // A revocation never fails for lack of room for its record. A full list drops its oldest record. If
 // that record could still matter, Revocations.Forgotten counts it, and the count is itself reported as

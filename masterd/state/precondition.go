@@ -10,9 +10,9 @@ import (
 var ErrOutdated = cluster.Errorf(cluster.CodeConflict, "the node, the voters or the feature level have changed since the change was planned").
 	WithHint("nothing was changed; repeat the command")
 
-// Precondition is the precondition for changing a node's role. It holds the facts on which the change was
-// planned. Other commands may alter these facts while the job runs, and Propose then refuses the role
-// change. The precondition is not written to the raft log.
+// Precondition holds the facts on which a change of a node's role was planned. Other commands may alter
+// these facts while the job runs, and Propose then refuses the role change. The precondition is not
+// written to the raft log.
 type Precondition struct {
 	Node         cluster.NodeID
 	Incarnation  uint64

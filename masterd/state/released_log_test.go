@@ -36,8 +36,8 @@ func TestLevel10Vector(t *testing.T) {
 
 // TestLevel11Vector is the same for release 0.7.0.
 //
-// The log stores the records of reported access of three machines, removes one of them, and adds another again at a new
-// address. It also holds a node for a maintenance in Ganeti.
+// The log stores the reported access of three machines, removes one of the machines, and adds another
+// again at a new address. It also holds a node for a maintenance in Ganeti.
 func TestLevel11Vector(t *testing.T) {
 	checkReleasedLog(t, "0.7.0", `"sightings":{`, `"account":"deploy"`, `"maintenance":true`, `"incarnation":2`)
 }

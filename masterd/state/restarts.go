@@ -10,10 +10,10 @@ import (
 	"rolekey/internal/grants"
 )
 
-// UnitRestarts makes the nodes restart a systemd unit one at a time. The permission to restart is
-// called a permit. No command ends a permit. Instead, when another node requests a permit, the master checks
-// the report of the node that got the previous permit, and decides whether that restart is over. An
-// outdated record therefore does no harm, even if it comes from a backup or refers to a removed node.
+// UnitRestarts makes the nodes restart a systemd unit one at a time. A node needs a [RestartPermit] to do
+// so. No command ends a permit. Instead, when another node requests a permit, the master checks the
+// report of the node that got the previous permit, and decides whether that restart is over. An outdated
+// record therefore does no harm, even if it comes from a backup or refers to a removed node.
 type UnitRestarts struct {
 	Unit     string          `json:"unit"`
 	Permit   RestartPermit   `json:"turn,omitzero"` // the most recently granted permit

@@ -71,8 +71,8 @@ type RevokedKey struct {
 	Version     cluster.Version      `json:"version"` // version of the map that revoked the key or set its expiry
 	Time        time.Time            `json:"time"`    // issue time of the map with that Version
 
-	// ScheduledExpiry is the scheduled expiry of a key that the map still lists. The key is treated as revoked
-	// from that time on. ScheduledExpiry is zero if the key has been removed from the map.
+	// ScheduledExpiry is the time at which a key that the map still lists expires. The key is treated as
+	// revoked from that time on. ScheduledExpiry is zero if the key has been removed from the map.
 	ScheduledExpiry time.Time `json:"ends,omitzero"`
 
 	// Expires is when a node that never receives the revoking map stops accepting the key anyway. Zero

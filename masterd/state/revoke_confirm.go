@@ -54,8 +54,8 @@ func (r *Revocations) isClearedEverywhere(k *RevokedKey) bool {
 
 // limitCompletions repairs the nodes' confirmations of revocations after a clock has been far ahead. By
 // such a clock, keys expire too early, and nodes confirm that they refuse these keys. Once the clock is
-// corrected, the nodes accept the keys again. So any CompletedRevocations.Time that is far in the future is reset
-// to the current time, which withdraws these confirmations.
+// corrected, the nodes accept the keys again. So any CompletedRevocations.Time that is far in the future
+// is reset to the current time, which withdraws these confirmations.
 func (d *draft) limitCompletions() {
 	r := &d.Revocations
 	for i, g := range r.Cleared {

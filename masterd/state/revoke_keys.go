@@ -9,8 +9,8 @@ import (
 	"rolekey/internal/report/remaining"
 )
 
-// listedKey is a credential that a map lists as valid. Its field ScheduledExpiry holds the expiry of the person's
-// access.
+// listedKey is a credential that a map lists as valid. Its field ScheduledExpiry holds the expiry of the
+// person's access.
 type listedKey = RevokedKey
 
 // listKeys returns the credentials in m, both in the map's order and indexed by fingerprint. reach

@@ -34,8 +34,8 @@ func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, e
 	return key, err
 }
 
-// SelectSigningKey tells the vault which signing key the map lists for this node. During a renewal the vault has
-// two signing keys, and SelectSigningKey makes the listed key the current one.
+// SelectSigningKey tells the vault which signing key the map lists for this node. During a renewal the
+// vault has two signing keys, and SelectSigningKey makes the listed key the current one.
 func (v *Vault) SelectSigningKey(listed candmap.SigningKey) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

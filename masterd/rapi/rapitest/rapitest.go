@@ -102,8 +102,7 @@ func (b *Backend) Promote(i int) {
 	b.lab.Promote(i)
 }
 
-// Record returns the join token record of an unused join token for node number i, with the given node
-// name.
+// Record returns the record of an unused join token for node number i, with the given node name.
 func (b *Backend) Record(i int, name cluster.Name) pki.Record {
 	b.mu.Lock()
 	defer b.mu.Unlock()

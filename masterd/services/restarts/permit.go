@@ -32,7 +32,7 @@ type Situation struct {
 	Now   time.Time
 }
 
-// Request is a node's request for the restart permit, the permission to restart a unit.
+// Request is a node's request for a unit's restart permit.
 type Request struct {
 	Node cluster.NodeID
 	// Urgent lets the node restart the unit even if the unit is down on other nodes. It is set if the
@@ -40,9 +40,9 @@ type Request struct {
 	// service a CA rotation would otherwise cut off.
 	Urgent bool
 
-	// Contested is set if one node holds the permission to restart the unit, and has kept an urgent
-	// request waiting for at least PermitLimit. The holder is then refused a new permission, so that it
-	// cannot reset its timeout indefinitely.
+	// Contested is set if one node holds the unit's restart permit, and has kept an urgent request
+	// waiting for at least PermitLimit. The holder is then refused a new permit, so that it cannot reset
+	// its timeout indefinitely.
 	Contested bool
 }
 

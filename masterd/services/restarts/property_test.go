@@ -48,7 +48,8 @@ func (s *simulation) publish() {
 	}
 }
 
-// request has a node ask, and checks a permit against the real state of the others.
+// request lets node i ask for a restart permit, and checks a granted permit against the real state of the
+// other nodes.
 func (s *simulation) request(i int, urgent, lost bool) {
 	u := &s.units[i]
 	if u.due == 0 || !u.began.IsZero() || u.stopped || u.silent {

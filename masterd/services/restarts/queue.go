@@ -21,7 +21,7 @@ const urgentRequestTTL = 2 * time.Minute
 // Queue is the master's in-memory record of the requests to restart one unit. Safety does not depend on
 // it, so a new master starts with an empty Queue.
 type Queue struct {
-	// paidUntil implements the rate limit for restarts. Whenever a node gets permission to restart the
+	// paidUntil implements the rate limit for restarts. Whenever a node gets a restart permit for the
 	// unit, the node's entry moves forward by permitInterval.
 	paidUntil map[cluster.NodeID]time.Time
 

@@ -17,7 +17,7 @@ import (
 // restart that the master had blocked.
 const PermitPatience = time.Minute
 
-// LastPermit permits a demoted node to restart a unit once per rotation phase, even though the unit is
+// LastPermit allows a demoted node to restart a unit once per rotation phase, even though the unit is
 // down on other nodes.
 type LastPermit struct {
 	Node      cluster.NodeID
