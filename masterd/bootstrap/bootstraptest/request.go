@@ -65,8 +65,8 @@ func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 	return CreateCluster(t, at, Request(t))
 }
 
-// CreateCluster bootstraps the cluster that r describes, and returns the view of that cluster which noded would
-// report to masterd.
+// CreateCluster bootstraps the cluster that r describes, and returns the view of that cluster
+// which noded would report to masterd.
 func CreateCluster(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
 	reply, err := bootstrap.Run(at, vault.New(vault.LockConfig{Paths: at}), r)
