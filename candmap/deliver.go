@@ -23,9 +23,9 @@ func (k *Keeper) Deliver(ctx context.Context, maps []Envelope, docs [][]byte) (A
 	return k.deliver(ctx, &delivery{maps, docs, k.Doubt})
 }
 
-// delivery holds the arguments of Deliver. The field doubt reports which maps the node must refuse
-// because it was out of contact. That field is a function, because the answer may change while Deliver
-// waits for the lock Keeper.installLock.
+// delivery holds the arguments of Deliver. The field doubt reports which maps the node must refuse because
+// it was out of contact. That field is a function, because the answer may change while Deliver waits for
+// Keeper.installLock.
 type delivery struct {
 	maps  []Envelope
 	docs  [][]byte
@@ -34,7 +34,7 @@ type delivery struct {
 
 // deliver implements Deliver in three stages:
 //  1. Without a lock, verify the maps, so that a flood of invalid maps cannot delay a valid one.
-//  2. Under the lock k.installLock, put the newest valid map in force (Effects.Revoke).
+//  2. Under k.installLock, put the newest valid map in force (Effects.Revoke).
 //  3. Under the lock k.disk, apply that map (Effects.Apply) and store it.
 //
 // The locks are separate so that storing one map does not keep the next from coming into force.
@@ -76,8 +76,8 @@ func (k *Keeper) enforceAndAcknowledge(ctx context.Context) Ack {
 	}
 }
 
-// enforceNewer puts the newest valid map of d in force, and returns the map that was in force before.
-// The caller must hold the lock k.installLock, which enforceNewer releases.
+// enforceNewer puts the newest valid map of d in force, and returns the map that was in force before. The
+// caller must hold k.installLock, which enforceNewer releases.
 //
 // The caller has already verified d. The argument seen is the view used for that verification, and the
 // arguments taken and err are the accepted maps and the error. If the current map has changed since

@@ -27,8 +27,8 @@ type done struct {
 	problems map[fault.Code]string // error text for each step whose last attempt failed
 }
 
-// enforce replaces the old view with the next one and calls Effects.Revoke, without touching the disk.
-// It also adds the given, newly accepted maps to the chain. The caller must hold the lock k.installLock.
+// enforce replaces the old view with the next one and calls Effects.Revoke, without touching the disk. It
+// also adds the given, newly accepted maps to the chain. The caller must hold k.installLock.
 func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified) {
 	if next.Map == old.Map && next.Roster == old.Roster {
 		return
@@ -73,8 +73,8 @@ func (k *Keeper) swap(next *View) {
 }
 
 // enforceAndStore applies and stores the view in k.revoked, and starts over if k.revoked changes in the
-// meantime. If ctx is done while another call holds the disk lock, enforceAndStore returns and leaves the work
-// to that call or to Run.
+// meantime. If ctx is done while another call holds the disk lock, it returns and leaves the work to that
+// call or to Run.
 //
 // Some data can be fetched again after a crash. If the argument all is true, enforceAndStore writes this data
 // too. Otherwise it may leave these writes to Run.

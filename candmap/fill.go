@@ -199,9 +199,8 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 const maxSkips = 8
 
 // recordSkip records the old map if the node skips versions in moving to the next map. checkSkips later
-// checks the skipped maps against the old one, to detect forks. The old map is kept in memory, because
-// a power failure may have destroyed the copy in the stored chain. The caller must hold the lock
-// k.installLock.
+// checks the skipped maps against the old one, to detect forks. The old map is kept in memory, because a
+// power failure may have destroyed the copy in the stored chain. The caller must hold k.installLock.
 func (k *Keeper) recordSkip(old, next *Verified) {
 	if old != nil && next.Epoch == old.Epoch && next.Version > old.Version+1 {
 		k.skippedFrom[k.skips%maxSkips].Store(old)

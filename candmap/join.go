@@ -87,9 +87,9 @@ func (k *Keeper) verifyPinned(env Envelope, pin cluster.Digest) (*Verified, erro
 	return v, k.checkCluster(v)
 }
 
-// installTrustedMaps enforces and stores the maps that the given callback returns, without verifying
-// them. The callback runs under the lock k.installLock and must verify the maps itself. It may accept the
-// first map on the basis of a trusted hash.
+// installTrustedMaps enforces and stores the maps that the given callback returns, without verifying them.
+// The callback runs under k.installLock and must verify the maps itself. It may accept the first map on
+// the basis of a trusted hash.
 func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
 		return k.Ack(), err

@@ -38,18 +38,17 @@ type Keeper struct {
 	// NeedsUpgrade.
 	unreadable atomic.Pointer[unreadable]
 
-	// installLock is the lock that lets only one call at a time install maps. It is a channel, not a mutex, so
-	// that a caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as
-	// idle.
+	// installLock lets only one call at a time install maps. It is a channel, not a mutex, so that a
+	// caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as idle.
 	installLock chan struct{}
 
 	// staged holds the documents received so far for a roster that is still incomplete, by hash. It is
-	// guarded by the lock Keeper.installLock.
+	// guarded by installLock.
 	staged map[cluster.Digest][]byte
 
 	// revoked is the newest view for which Effects.Revoke has returned. Initially it is the view loaded
 	// from the store. Only this view is passed to Effects.Apply, because Apply must run after Revoke.
-	// Writers hold the lock Keeper.installLock.
+	// Writers hold installLock.
 	revoked atomic.Pointer[View]
 
 	// disk is the lock held while files are updated to match the view. Maps are put in force under a

@@ -8,9 +8,9 @@ import (
 // This file records whether a request to the remote API may have changed the cluster although it has
 // failed. The API then sets "unsure" in its error response.
 //
-// The record travels in the request's context, not in the error, because many functions between raft
-// and the API replace an error by one with a better explanation. All functions are safe for concurrent
-// use, and do nothing for a context that does not come from Track.
+// The record travels in the request's context, not in the error, because many functions between raft and
+// the API replace an error by one with a better explanation. All functions are safe for concurrent use,
+// and do nothing for a context that does not come from TrackUnsure.
 
 type contextKey struct{}
 

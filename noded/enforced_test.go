@@ -176,7 +176,7 @@ func TestG4LaggingMasterdHidesNoFailure(t *testing.T) {
 	}
 }
 
-// TestG4SweepDoesNotWaitForTheDisk: sessions are swept even if Apply never gets to them.
+// TestG4SweepDoesNotWaitForTheDisk: revoked sessions are ended even if Apply never gets to them.
 func TestG4SweepDoesNotWaitForTheDisk(t *testing.T) {
 	t.Parallel()
 	_, h := founded(t)

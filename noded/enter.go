@@ -42,8 +42,8 @@ func (d *Daemon) newInstaller() *enroll.Installer {
 	})
 }
 
-// withMembershipLock wraps the handler h so that it holds the lock for changing this machine's cluster
-// membership (Daemon.membershipLock). The argument phase is the state that "noded status" can show while h runs.
+// withMembershipLock wraps the handler h so that it runs under d.membershipLock. The argument phase is the
+// state that "noded status" can show while h runs.
 func withMembershipLock[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		end, err := d.begin(phase)

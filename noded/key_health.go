@@ -105,9 +105,9 @@ func describeEmergencyKeys(found sshfiles.EmergencyKeys) readiness.Node {
 	return r
 }
 
-// listPossibleEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey,
-// or may do so, for "rolekey ganeti". An uncertainty must not block an adoption, because many Ganeti sites admit
-// root only from their own networks.
+// listPossibleEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey, or
+// may do so, for "rolekey ganeti". A key that cannot be shown to work must not block an adoption, because
+// many Ganeti sites admit root only from their own networks.
 func listPossibleEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) ([]string, *readiness.Obstacle) {
 	found := files.ListEmergencyKeys(ctx, set)
 	return sshfiles.ListFingerprints(slices.Concat(found.Keys, found.Unsure)), found.Obstacle

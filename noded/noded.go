@@ -34,8 +34,8 @@ type Daemon struct {
 	audit *audit.Log
 	entry *enroll.Installer
 
-	// membershipLock is a lock that allows only one change of this machine's cluster membership at a time, such
-	// as an init, join or leave.
+	// membershipLock allows only one change of this machine's cluster membership at a time, such as an
+	// init, join or leave.
 	membershipLock chan struct{}
 
 	mu      sync.Mutex

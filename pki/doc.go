@@ -1,9 +1,9 @@
 // Package pki creates and verifies the cluster's certificates, join tokens and proofs of key
 // possession. The formats are specified in pki/README.rst.
 //
-// A join is the exchange in which a new node uses its join token, and a join token record is what
-// the cluster stores about that token. A pin is the SHA-256 hash by which the cluster recognizes a
-// particular public key or certificate.
+// A join is the exchange in which a new node uses its join token. A [Record] is what the cluster stores
+// about that token. A pin is the SHA-256 hash by which the cluster recognizes a particular public key or
+// certificate.
 //
 // The package guarantees that:
 //   - the issuer decides the contents of a certificate, and takes only the public

@@ -25,8 +25,8 @@ const (
 	RecordRevoked RecordState = "revoked"
 )
 
-// Record is a join token record: the data that the cluster stores about one join token. Methods that
-// change its state return an updated copy and leave the receiver unchanged.
+// Record is the data that the cluster stores about one join token. Methods that change its state return an
+// updated copy and leave the receiver unchanged.
 type Record struct {
 	ID        cluster.UUID      `json:"id"`
 	Name      cluster.Name      `json:"name"`

@@ -21,7 +21,8 @@
 //   - A stranger is a peer that has not authenticated as a node of the cluster.
 //   - A stamp is the map version and raft term on a master's request to change a node. It lets the
 //     node refuse requests from a former master.
-//   - A restart turn is the master's permission for one node to restart a service.
+//   - A restart permit lets one node restart a service. The node requests it from the master with a
+//     RestartTurnRequest.
 //   - An overruled map is a map that a cluster recovery discarded. The recovery did not know of
 //     that map, and continued from an older one.
 //

@@ -276,9 +276,8 @@ const (
 	UnopenedStale UnopenedState = "stale"
 )
 
-// RestartTurnRequest asks the master for a restart turn, the permission for this node to restart a
-// systemd unit. The node keeps the turn until it reports the unit as active and stops listing it in
-// GrantsReport.Units.
+// RestartTurnRequest asks the master for a permit to restart a systemd unit on this node. The node keeps
+// the permit until it reports the unit as active and stops listing it in GrantsReport.Units.
 type RestartTurnRequest struct {
 	Unit   string `json:"unit"`
 	Urgent bool   `json:"urgent,omitempty"` // the certificate that the service has loaded is about to expire

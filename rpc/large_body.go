@@ -17,8 +17,8 @@ const (
 	largeTime = 2 * time.Second // timeout for the rest of the body, once the wait is over
 )
 
-// bodyQueue is a queue that lets the server read only one large request body at a time. Each peer may have
-// at most one call in the queue.
+// bodyQueue lets the server read only one large request body at a time. Each peer may have at most one
+// call in the queue.
 type bodyQueue struct {
 	readLock chan struct{}
 
@@ -63,7 +63,7 @@ type queuedBody struct {
 	q    *Request
 	key  slotKey
 	free int    // bytes that may still be read before queueing behind other large bodies
-	end  func() // lets the next large body proceed; nil until this body has had its turn
+	end  func() // lets the next large body proceed; nil until this body has acquired the read lock
 	err  error
 }
 

@@ -20,7 +20,7 @@ func (s *node) newLargeRequest(n int, body string) *Request {
 	return q
 }
 
-// TestLargeBodyReturnsItsTurn: a turn that is kept would block the deliveries of all members.
+// TestLargeBodyReturnsItsTurn: a read lock that is not released would block the deliveries of all members.
 func TestLargeBodyReturnsItsTurn(t *testing.T) {
 	const limit = 2 * freeBody
 	decode := func(q *Request) error { return q.Decode(new(struct{})) }
@@ -33,7 +33,7 @@ func TestLargeBodyReturnsItsTurn(t *testing.T) {
 		size int
 		read func(*Request) error
 		code cluster.Code
-		held int // turns, while the handler goes on
+		held int // 1 if the read lock is held while the handler goes on
 	}{
 		"decoded":     {size: limit, read: decode},
 		"too large":   {size: limit + 1, read: decode, code: cluster.CodeTooLarge},
@@ -57,7 +57,7 @@ func TestLargeBodyReturnsItsTurn(t *testing.T) {
 	}
 }
 
-// TestLargeBodyCountsForItsPeer: a body that waits for its turn excludes only those of the same peer.
+// TestLargeBodyCountsForItsPeer: a body that waits for the read lock excludes only those of the same peer.
 func TestLargeBodyCountsForItsPeer(t *testing.T) {
 	srv := newWorld(t).serve(4, nil)
 	first := srv.newLargeRequest(5, "")

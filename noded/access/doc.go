@@ -13,6 +13,6 @@
 // limit their work, and cache their results between access reports.
 //
 // A search that fails must not look like one that found nothing. So an sshd that does not answer or an
-// account that cannot be read is returned as a gap: an [fault.Unchecked] that says what could not be
+// account that cannot be read is returned as a gap: a [fault.Unchecked] that says what could not be
 // checked, and why.
 package access

@@ -53,8 +53,8 @@ func (s sudoers) normalize(name string) string {
 }
 
 // readSudoers reads the policy that starts at path. A user that is not a plain name, such as ALL or a
-// netgroup, might match any account, and is recorded in p.uncertainty. A plain name that no local account or
-// group has matches nobody. If a directory service could supply it, p.uncertainty is set already.
+// netgroup, might match any account, and is recorded in p.uncertainty. A plain name that no local account
+// or group has matches nobody. If a directory service could supply it, p.uncertainty is set already.
 func (p *privileges) readSudoers(path string) sudoers {
 	policy := parseSudoers(p.readSudoersLines(path, map[string]bool{}))
 	out := sudoers{

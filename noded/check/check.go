@@ -1,9 +1,9 @@
-// Package check examines this machine: whether noded can do its work on it, and which facts the master
-// needs to know. The checks run inside the daemon, so they are subject to the same systemd sandbox.
-// They change nothing.
+// Package check finds out whether noded can do its work on this machine, and collects the facts about the
+// machine that the master needs. The checks run inside the daemon, so they are subject to the same systemd
+// sandbox. They change nothing.
 //
-// They are used by "noded check", "noded status" and "gnt-cluster verify", and before an init, join or
-// restore.
+// The checks are used by "noded check", "noded status" and "gnt-cluster verify", and before an init, join
+// or restore.
 //
 // # Reports
 //
@@ -11,8 +11,8 @@
 // gnt-cluster verify: copies of private keys, keys that sshd refuses, wrong file modes, processors,
 // memory and disk.
 //
-// Only MendModes changes anything: modes and owners of the node's own files. All
-// functions may be called concurrently.
+// MendModes is the only function that changes anything: it corrects the modes and owners of the node's own
+// files. All functions may be called concurrently.
 package check
 
 import (

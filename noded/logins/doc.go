@@ -21,8 +21,8 @@
 //
 // # Cleanup passes
 //
-// A cleanup pass takes a snapshot of the logins and ends the revoked ones. A login may pass sshd's
-// key check just before authorized_keys is replaced, and become a session only after a cleanup pass. So the passes
+// A cleanup pass takes a snapshot of the logins and ends the revoked ones. A login may pass sshd's key
+// check just before authorized_keys is replaced, and become a session only after a pass. So the passes
 // repeat until sshd refuses the revoked keys and two consecutive passes, some time apart, find nothing.
 // Logins that begin after sshd refuses the keys must have used another credential, and stay open.
 //
@@ -32,7 +32,7 @@
 //
 // # Crashes
 //
-// A node cleans up before it acknowledges a new map. If those cleanup passes fail, the node saves the pending
-// revocation to a file before storing the map. After a crash, the node starts with the new map, and
-// that map alone does not show who has lost access.
+// A node makes cleanup passes before it acknowledges a new map. If these passes fail, the node saves the
+// pending revocation to a file before storing the map. After a crash, the node starts with the new map,
+// and that map alone does not show who has lost access.
 package logins

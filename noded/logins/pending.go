@@ -12,8 +12,8 @@ import (
 	"rolekey/noded/system"
 )
 
-// add merges r into the pending revocation, so that the next cleanup passes also end the logins that r revokes.
-// It reports whether r added a key or address that was not pending yet.
+// add merges r into the pending revocation, so that later cleanup passes also end the logins that r
+// revokes. It reports whether r added a key or address that was not pending yet.
 func (s *Sessions) add(r revocation) bool {
 	if r.isEmpty() {
 		return false
@@ -75,8 +75,8 @@ func (s *Sessions) ListPending() []pending.Work {
 	return pending.ReportIf(!s.isDone(), pending.Sessions)
 }
 
-// computeNextPause returns how long to wait before the next cleanup pass for revoked logins. A delay is needed
-// only after a cleanup pass that found nothing, because a second such pass is meaningful only if some time
+// computeNextPause returns how long to wait before the next cleanup pass for revoked logins. A delay is
+// needed only after a pass that found nothing, because a second such pass is meaningful only if some time
 // has passed.
 func (s *Sessions) computeNextPause() time.Duration {
 	s.mu.Lock()
@@ -105,9 +105,9 @@ func (s *Sessions) noteOldest(began time.Duration) {
 	s.oldest = began
 }
 
-// recordCleanup records that a cleanup pass has found the given number of revoked logins. It clears the pending
-// revocation once sshd refuses the revoked keys and two consecutive passes, at least cleanupPause apart,
-// have found none.
+// recordCleanup records that a cleanup pass has found the given number of revoked logins. It clears the
+// pending revocation once sshd refuses the revoked keys and two consecutive passes, at least cleanupPause
+// apart, have found none.
 func (s *Sessions) recordCleanup(found int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,8 +49,8 @@ func (r *record) findPossibleKeys(connection string) owners {
 	return maps.Clone(r.data.PossibleKeys[connection])
 }
 
-// keepPossibleKeys forgets which revoked keys a connection may have used (see addPossibleKeys), once the connection
-// has closed. The parameter open holds the names of the connections that are still open.
+// keepPossibleKeys keeps the possible keys (see addPossibleKeys) of the open connections, and forgets
+// those of closed connections. The parameter open holds the names of the connections that are still open.
 func (r *record) keepPossibleKeys(open map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -66,15 +66,15 @@ type Config struct {
 	// running then cannot be listed. It is set only if the node has the machine to itself.
 	NoSystemd bool
 
-	endRevokedLimit time.Duration // if nonzero, overrides the constant endRevokedLimit, for tests on busy machines
+	endRevokedLimit time.Duration // if nonzero, overrides the constant, for tests on busy machines
 
 	// RefreshSSHD rereads the configuration of every sshd, so that the SSHD function returns current
 	// values. It may be nil.
 	RefreshSSHD func(context.Context)
 }
 
-// Sessions tracks the SSH logins to one account, and ends the revoked ones in repeated passes, called
-// cleanup passes. All methods may be called concurrently.
+// Sessions tracks the SSH logins to one account, and ends the revoked ones in repeated cleanup passes. All
+// methods may be called concurrently.
 //
 // A revocation passes through three stages:
 //
@@ -84,9 +84,9 @@ type Config struct {
 //  3. s.pending is cleared once s.pending.refused is set and two consecutive passes have found
 //     nothing.
 //
-// Cleanup passes run from the first stage on, serialized by s.cleanupLock. They work on a copy of s.pending, so a
-// new revocation does not wait for a cleanup pass. s.mu may be locked while s.cleanupLock or s.saveMu is held,
-// but not the other way round.
+// Cleanup passes run from the first stage on, serialized by s.cleanupLock. They work on a copy of
+// s.pending, so a new revocation does not wait for a pass. s.mu may be locked while s.cleanupLock or
+// s.saveMu is held, but not the other way round.
 type Sessions struct {
 	cfg       Config
 	proc      system.ProcDir
@@ -177,9 +177,9 @@ func newSessions(cfg Config) *Sessions {
 // Wake prompts Run to search for revoked logins at once if a revocation is pending.
 func (s *Sessions) Wake() { task.Poke(s.wake) }
 
-// EndAllRevoked repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
-// EndAllRevoked before acknowledging a new map. EndAllRevoked saves the pending revocation to disk only on failure.
-// Run makes the remaining passes, in this process or after a restart.
+// EndAllRevoked repeatedly searches for revoked logins and ends them, until a pass finds none. The node
+// calls it before acknowledging a new map. It saves the pending revocation to disk only on failure. Run
+// makes the remaining passes, in this process or after a restart.
 func (s *Sessions) EndAllRevoked(ctx context.Context) error {
 	if s.isDone() {
 		return nil

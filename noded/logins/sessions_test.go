@@ -168,8 +168,8 @@ func TestSessionsOfOtherAddress(t *testing.T) {
 	}
 }
 
-// TestSweepsEnd: the search ends after two cleanup passes in a row, some time apart, that
-// find nothing, but not while authorized_keys still accepts a revoked key.
+// TestSweepsEnd: the cleanup ends once two passes in a row, some time apart, have found nothing, but not
+// while authorized_keys still accepts a revoked key.
 func TestSweepsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSessions(Config{})
@@ -269,8 +269,8 @@ func cleanerOf(t *testing.T, d *sshdtest.Server) *Sessions {
 	return s
 }
 
-// TestSweepsFollowEarlierConnections: after a person's removal, cleanup passes are frequent only while sshd has a
-// connection that began when it accepted the key, whatever the title says.
+// TestSweepsFollowEarlierConnections: after a person's removal, cleanup passes are frequent only while
+// sshd has a connection that began when it accepted the key, whatever the title says.
 func TestSweepsFollowEarlierConnections(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

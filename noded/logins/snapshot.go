@@ -9,7 +9,7 @@ import (
 	"rolekey/noded/system"
 )
 
-// snapshot is a snapshot of the SSH connections to the managed account.
+// snapshot describes the SSH connections to the managed account at one moment.
 type snapshot struct {
 	sshd   SSHD
 	logins []*login // logins to this node, identified as far as possible

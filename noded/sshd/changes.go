@@ -42,9 +42,9 @@ func (s *Server) Files(set *Settings) []string {
 // options and the account after it.
 const optionsSeparator = "\x00"
 
-// newFingerprint returns a fingerprint for detecting changes to sshd's program, configuration files, host
-// keys, lists of revoked keys and options, and to the managed account, its groups and the lock on its password. It ignores the
-// drop-ins that noded itself writes.
+// newFingerprint returns a text for detecting changes to sshd's program, configuration files, host keys,
+// lists of revoked keys and options, and to the managed account, its groups and the lock on its password.
+// It ignores the drop-ins that noded itself writes.
 func (s *Server) newFingerprint() string {
 	files := []string{s.programPath()}
 	patterns := s.configFiles(s.found)

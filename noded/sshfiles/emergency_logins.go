@@ -32,7 +32,8 @@ type LoginKind struct {
 	isUnsampled bool
 }
 
-// AssumeAdmitted returns l without the uncertainties and refusals that apply to all keys alike.
+// AssumeAdmitted returns a copy of l in which sshd is assumed to admit the account. The copy ignores the
+// certain or possible refusals that apply to all keys alike.
 func (l LoginKind) AssumeAdmitted() LoginKind {
 	l.account = passed
 	return l

@@ -23,9 +23,9 @@ type loginTests struct {
 	hasFailed bool
 }
 
-// test logs in with root's configuration, unless uncertainties is empty or the same values were tested before.
-// If the login fails, it returns a reason that names the options in uncertainties. It returns an error only if
-// ctx ends.
+// test logs in with root's configuration to judge the ssh options that are named in uncertainties. It does
+// nothing if that list is empty, the same values were tested before, or an earlier login has failed. If
+// the login fails, it returns a reason that names these options. It returns an error only if ctx ends.
 func (l *loginTests) test(ctx context.Context, s comparison, uncertainties []string) (reason string, err error) {
 	var names, values []string
 	for _, option := range uncertainties {

@@ -57,7 +57,7 @@ func (d ProcDir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 	return found, nil
 }
 
-// sshdSnapshot is a snapshot of the connections and ports that sshd's processes serve.
+// sshdSnapshot lists the connections and ports that sshd's processes serve at one moment.
 type sshdSnapshot struct {
 	authenticated map[string]bool // for each socket that sshd serves, whether the client is authenticated
 	ports         map[uint16]bool // ports on which sshd listens

@@ -12,8 +12,8 @@
 // confirmed only if the unit's main process started after the change. After a reload, the Reloader
 // merely reports whether the new files were opened.
 //
-// The Reloader runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command,
-// so it never starts or stops a unit. A restart needs a permit, the master's permission for one node to
+// The Reloader runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command, so
+// it never starts or stops a unit. A restart needs a permit from the master, which lets one node at a time
 // restart a service. A unit is restarted without a permit only if no master answers and the certificate
 // that the unit has loaded is about to expire.
 //

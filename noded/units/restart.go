@@ -17,8 +17,7 @@ func (r *Reloader) mayRestart(u *unit) bool {
 	return u.Backlog.hasKind(kindRestart) && !r.isRestarting(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
 }
 
-// attemptRestart asks the master for a permit, the permission to restart u, and restarts the unit if it
-// is granted.
+// attemptRestart asks the master for a permit to restart u, and restarts the unit if the master grants it.
 func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	var loads int
 	r.update(func() { loads = u.restartGeneration })

@@ -32,10 +32,10 @@ type starts struct {
 }
 
 // openRestart describes a restart that is still in progress: the unit was restarted, but has not yet been
-// seen to run steadily and answer on its ports. Nodes take turns to restart a service, and this node's
-// turn lasts until then.
+// seen to run steadily and answer on its ports. Nodes restart a service one at a time, and this node keeps
+// its permit until then.
 type openRestart struct {
-	Began time.Duration `json:"began"` // monotonic time at which the permit began
+	Began time.Duration `json:"began"` // monotonic time at which the restart began
 	// Down is true if the unit has failed to start. The restart then stops counting as in progress.
 	// Restarts on other nodes stay blocked, because the unit is reported as failed.
 	Down bool `json:"down,omitempty"`

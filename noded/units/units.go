@@ -31,8 +31,8 @@ type Config struct {
 	// is set: the Reloader then works without systemd.
 	Manager system.UnitManager
 
-	// AskPermit asks the master for a permit, the permission to restart a unit. If it is nil, the Reloader
-	// acts as if there were no master.
+	// AskPermit asks the master for a permit to restart a unit. If it is nil, the Reloader acts as if
+	// there were no master.
 	AskPermit func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
 
 	// Place returns a number from 0 to 1 that differs between nodes. It staggers their restarts when no

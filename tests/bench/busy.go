@@ -20,7 +20,7 @@ import (
 const (
 	shortLogins   = "10 short logins"
 	longLogins    = "10 logins of 1 s"
-	busyRest      = 2500 * time.Millisecond // noded's last sweep follows a revocation by a second
+	busyRest      = 2500 * time.Millisecond // noded's last cleanup pass follows a revocation by a second
 	processAgeing = 12 * time.Second        // noded reads younger processes each time
 	peakDemotions = 3                       // for each sample of noded's peak memory
 	sshToBusy     = "ssh -n -F /dev/null -i /root/ann -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=error "

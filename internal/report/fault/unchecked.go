@@ -2,10 +2,10 @@ package fault
 
 // This file describes inconclusive checks for remaining access.
 //
-// When a node checks whether revoked credentials still give access, each check has three possible
-// results: yes, no and unknown. The result is unknown after an error or a timeout, or if the node could
-// only guess. The node reports each unknown result as a [Unchecked]. The master then cannot confirm that
-// all revoked access is gone.
+// When a node checks whether revoked credentials still give access, each check has three possible results:
+// yes, no and unknown. The result is unknown after an error or a timeout, or if the node could only guess.
+// The node reports each unknown result as an [Unchecked]. The master then cannot confirm that all revoked
+// access is gone.
 
 // UncheckedKind identifies which check was inconclusive. The master treats a check as inconclusive even if it
 // does not recognize the kind.

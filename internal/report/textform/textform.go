@@ -191,8 +191,8 @@ func ReplaceLineText(line, text string) string {
 	return prefix + text
 }
 
-// TrimNotePrefix removes the "warning: " prefix from a note in an engine.Propagation, the result of propagating
-// a map.
+// TrimNotePrefix removes the "warning: " prefix from a note in an engine.Propagation, which is the result
+// of sending a map to the nodes.
 func TrimNotePrefix(note string) string { return strings.TrimPrefix(note, "warning: ") }
 
 // IsExitCodeReason reports whether reason, a node's explanation for a failed hook, is just the script's
