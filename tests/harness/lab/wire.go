@@ -161,8 +161,14 @@ func dialUnix(ctx context.Context, path string) (*net.UnixConn, error) {
 	return conn.(*net.UnixConn), nil
 }
 
-// writeRequest sends req and files.
+// writeRequest sends req and files. No line break follows the JSON text, because the receiver's decoder
+// could leave it unread, and serveExec would then take it for a signal.
 func writeRequest(conn *net.UnixConn, req request, files []*os.File) error {
+	text, err := json.Marshal(req)
+	if err != nil {
+		return fmt.Errorf("encode request: %w", err)
+	}
+
 	fds := make([]int, len(files))
 	for i, f := range files {
 		fds[i] = int(f.Fd())
@@ -175,7 +181,7 @@ func writeRequest(conn *net.UnixConn, req request, files []*os.File) error {
 	if _, _, err := conn.WriteMsgUnix([]byte{'R'}, oob, nil); err != nil {
 		return fmt.Errorf("send request: %w", err)
 	}
-	if err := json.NewEncoder(conn).Encode(req); err != nil {
+	if _, err := conn.Write(text); err != nil {
 		return fmt.Errorf("send request: %w", err)
 	}
 	return nil
