@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"os/signal"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/buildinfo"
-	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/cli/core"
 	"rolekey/tools/client"
@@ -27,41 +24,29 @@ type app struct{ run core.App }
 type Program func(*app) *cobra.Command
 
 // Start runs a program with the process's standard input, output and error, and returns its exit code.
-func Start(program Program, args []string) int {
+// If names is not nil, it rewrites the names of commands in the output.
+func Start(program Program, args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), program, args, os.Stdout, os.Stderr)
+	return runWithStreams(rpc.WithSessionKey(ctx, client.FindSessionKey()), program, args, console.OpenStreams(ctx, names))
 }
 
-// Renamed wraps a program so that the program's output passes through the given function. That function
-// replaces the command names in a text.
-func Renamed(program Program, names func(string) string) Program {
-	return func(a *app) *cobra.Command {
-		for _, w := range []io.Writer{a.run.Out, a.run.Err, a.run.Notes} {
-			// The function Run has created all three writers as *safetext.Writer.
-			w.(*safetext.Writer).Edit = names
-		}
-		cmd := program(a)
-		// Disable cobra's completion command, whose scripts would be for the program's original name.
-		cmd.CompletionOptions.DisableDefaultCmd = true
-		return cmd
-	}
-}
-
-// Run runs a program and returns its exit code.
+// Run runs a program that writes to stdout and stderr, and returns its exit code.
 func Run(ctx context.Context, program Program, args []string, stdout, stderr io.Writer) int {
+	return runWithStreams(ctx, program, args, console.NewStreams(ctx, os.Stdin, stdout, stderr, nil))
+}
+
+func runWithStreams(ctx context.Context, program Program, args []string, std console.Streams) int {
 	a := &app{}
-	a.run.OpenOutput(ctx, stdout, stderr)
+	a.run.StartRun(ctx, std)
 	cmd := program(a)
 	a.prepareProgram(cmd)
-	cmd.SetIn(a.run.OpenInput())
 
 	args, err := insertDefaults(cmd, args)
 	if err == nil {
 		allowAbbreviations(cmd, args)
 		a.run.Args = args
-		cmd.SetArgs(args)
-		err = cmd.ExecuteContext(ctx)
+		err = console.RunProgram(ctx, cmd, args)
 	}
 
 	return a.run.FinishRun(ctx, err)
@@ -71,29 +56,27 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 // cannot be run.
 func BuildTree(program Program) *cobra.Command {
 	a := &app{}
-	a.run.OpenOutput(context.Background(), io.Discard, io.Discard)
+	a.run.StartRun(context.Background(), console.Streams{Out: io.Discard, Err: io.Discard})
 	cmd := program(a)
 	a.prepareProgram(cmd)
 	return cmd
 }
 
-// prepareProgram sets up what all programs have in common, such as the options --root and --version,
-// and turns off cobra's own error output.
+// prepareProgram sets up what gnt-cluster, gnt-node and gnt-job have in common, such as the options that
+// select the cluster.
 func (a *app) prepareProgram(cmd *cobra.Command) {
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	// Define --version here, because cobra's built-in version flag would link text/template, which
-	// makes the program 3 MB larger.
-	version := cmd.Flags().BoolP("version", "v", false, "print the version")
+	console.PrepareProgram(cmd, a.run.Streams, cmd.Name()+" (Rolekey)")
+	// A program that runs under another name has no completion command, because cobra's scripts would be
+	// for the original name.
+	cmd.CompletionOptions.DisableDefaultCmd = a.run.Edit != nil
 
-	cmd.SetOut(a.run.Out)
-	cmd.SetErr(a.run.Err)
 	a.run.AddConnectionFlags(cmd.PersistentFlags())
 	// This cannot fail: the flag exists and has no completion function yet.
 	_ = cmd.RegisterFlagCompletionFunc("profile", core.ListProfiles)
 	cmd.SetFlagErrorFunc(explainFlagError)
 
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		if *version {
+		if console.WantsVersion(c) {
 			return nil
 		}
 
@@ -110,15 +93,6 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 			return err
 		}
 		return a.run.CheckOnMaster(c)
-	}
-
-	cmd.RunE = func(c *cobra.Command, _ []string) error {
-		if *version {
-			a.run.PrintData("%s (Rolekey) %s", cmd.Name(), buildinfo.Version())
-			return nil
-		}
-		c.SetOut(a.run.Err)
-		return errors.Join(c.Help(), &console.ExitError{Code: ExitFailed, Text: ""})
 	}
 
 	a.prepareCommands(cmd)

@@ -22,6 +22,7 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/tests/harness/hints"
 	"rolekey/tests/harness/suite"
+	"rolekey/tools/console"
 )
 
 var programsByName = map[string]Program{"gnt-cluster": Cluster, "gnt-node": Node, "gnt-job": Job}
@@ -68,7 +69,7 @@ func (u *apiUser) prepareCall(line string) (*app, error) {
 	}
 
 	a := &app{}
-	a.run.OpenOutput(u.t.Context(), io.Discard, io.Discard)
+	a.run.StartRun(u.t.Context(), console.Streams{Out: io.Discard, Err: io.Discard})
 	program := programsByName[words[0]](a)
 	a.prepareProgram(program)
 	cmd, args, err := program.Find(words[1:])

@@ -28,7 +28,7 @@ const asGntNode = "as-gnt-node"
 func init() {
 	if len(os.Args) > 1 && os.Args[1] == asGntNode {
 		client.UnavailableLimit = 200 * time.Millisecond
-		os.Exit(Start(Node, os.Args[2:]))
+		os.Exit(Start(Node, os.Args[2:], nil))
 	}
 }
 

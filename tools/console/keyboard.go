@@ -13,7 +13,7 @@ import (
 // would keep waiting at a prompt after the user presses Ctrl-C.
 
 // Keyboard reads from a terminal. Its methods return context.Canceled when the program is interrupted,
-// after which the Reader must not be used again.
+// after which the Keyboard must not be used again.
 type Keyboard struct {
 	File *os.File
 	done <-chan struct{}
@@ -22,7 +22,7 @@ type Keyboard struct {
 // NewKeyboard wraps a reader so that its reads can be interrupted. Closing the channel signals that the program
 // was interrupted.
 //
-// For a terminal, the result is a *Reader. For other files, such as pipes, it is an interruptible
+// For a terminal, the result is a *Keyboard. For other files, such as pipes, it is an interruptible
 // reader of a different type. A reader that is not a file is returned unchanged.
 func NewKeyboard(in io.Reader, done <-chan struct{}) io.Reader {
 	f, ok := in.(*os.File)

@@ -24,6 +24,7 @@ import (
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd"
 	"rolekey/tools/console"
@@ -34,37 +35,28 @@ import (
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	return run(ctx, args, os.Stdout, os.Stderr)
+	return run(ctx, args, console.OpenStreams(ctx, nil))
 }
 
 // run executes one command line and returns the exit code.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	cmd := command(stdout, stderr)
-	cmd.SetArgs(args)
-	if err := cmd.ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(stderr, "masterd:", err)
+func run(ctx context.Context, args []string, std console.Streams) int {
+	if err := console.RunProgram(ctx, rootCommand(std), args); err != nil {
+		fmt.Fprintln(std.Err, "masterd:", err)
 		return console.ExitFailed
 	}
 	return console.ExitOK
 }
 
-func command(stdout, stderr io.Writer) *cobra.Command {
-	var root string
-	var check, version, helper bool
+func rootCommand(std console.Streams) *cobra.Command {
+	root := os.Getenv("ROLEKEY_ROOT")
+	var check, helper bool
 
 	cmd := &cobra.Command{
-		Use:           "masterd",
-		Short:         "Run Rolekey's master daemon",
-		Example:       "  masterd\n  masterd --check-config",
-		Args:          cobra.NoArgs,
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Use:     "masterd",
+		Short:   "Run Rolekey's master daemon",
+		Example: "  masterd\n  masterd --check-config",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if version {
-				_, err := fmt.Fprintln(stdout, "masterd (Rolekey)", buildinfo.Version())
-				return err
-			}
-
 			at, err := paths.NewLayout(root)
 			if err != nil {
 				return err
@@ -81,21 +73,17 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 
 			if check {
 				for _, warning := range strictoml.ListWarnings(at.MasterdConfig()) {
-					fmt.Fprintln(stderr, "warning:", warning)
+					fmt.Fprintln(std.Err, "warning:", warning)
 				}
 				return nil
 			}
 
-			return serve(cmd.Context(), cfg, stderr)
+			return serve(cmd.Context(), cfg, safetext.Raw(std.Err))
 		},
 	}
 
-	cmd.SetOut(stdout)
-	cmd.SetErr(stderr)
-
-	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
-	// Define --version by hand, because cobra's built-in flag would make the binary larger.
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version")
+	console.PrepareProgram(cmd, std, "masterd (Rolekey)")
+	console.AddRootFlag(cmd.Flags(), &root)
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
 	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
 	cmd.Flags().Lookup("tpm-helper").Hidden = true
@@ -106,7 +94,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 }
 
 // BuildTree returns the program's command, for generating documentation.
-func BuildTree() *cobra.Command { return command(io.Discard, io.Discard) }
+func BuildTree() *cobra.Command { return rootCommand(console.Streams{}) }
 
 func configure(at paths.Layout) (masterd.Config, error) {
 	cfg, err := masterd.LoadConfig(at)

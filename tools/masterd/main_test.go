@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/tools/console"
 )
 
 // playEnv makes this test binary act as masterd, because hardening applies to a whole
@@ -32,7 +33,7 @@ func TestMain(m *testing.M) {
 
 func runHere(args ...string) (code int, stdout, stderr string) {
 	var out, err bytes.Buffer
-	code = run(context.Background(), args, &out, &err)
+	code = run(context.Background(), args, console.Streams{Out: &out, Err: &err})
 	return code, out.String(), err.String()
 }
 

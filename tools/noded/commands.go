@@ -132,7 +132,7 @@ func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool,
 	var s rpc.LocalStatusReply
 	switch {
 	case asJSON:
-		return printJSON(std.Out, r)
+		return console.WriteJSON(std.Out, r)
 	case !console.IsTerminal(std.Out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
 		fmt.Fprintf(std.Out, "%s is now a node of cluster %s (map version %s)\n", r.Name, r.Cluster, r.Version)
 	default:
@@ -296,7 +296,7 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	}
 
 	if asJSON {
-		err = printJSON(std.Out, leaveReport{true, left, dismiss})
+		err = console.WriteJSON(std.Out, leaveReport{true, left, dismiss})
 	} else {
 		fmt.Fprintln(std.Out, "This machine has left its cluster.")
 	}
@@ -326,7 +326,7 @@ func statusCommand(root *string, std console.Streams) *cobra.Command {
 			}
 
 			if asJSON {
-				return printJSON(std.Out, s)
+				return console.WriteJSON(std.Out, s)
 			}
 
 			printStatus(std.Out, s)

@@ -1,7 +1,6 @@
 package noded
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -67,7 +66,7 @@ func denyCommand(root *string, std console.Streams) *cobra.Command {
 func printDenyReply(std console.Streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSON bool) error {
 	switch {
 	case asJSON:
-		if err := printJSON(std.Out, reply); err != nil {
+		if err := console.WriteJSON(std.Out, reply); err != nil {
 			return err
 		}
 	case req.Name == "":
@@ -107,10 +106,4 @@ func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	for _, d := range list {
 		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, console.AdaptPhrase(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
 	}
-}
-
-func printJSON[T rpc.DenyReply | rpc.LocalStatusReply | rpc.JoinReply | leaveReport | rpc.ProbeResult](w io.Writer, reply T) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(reply)
 }

@@ -63,15 +63,7 @@ func run(ctx context.Context, args []string, std console.Streams) int {
 		return help.CheckOptions(c, args)
 	}
 
-	cmd.SetArgs(args)
-	cmd.SetIn(std.In)
-	cmd.SetOut(std.Out)
-	cmd.SetErr(std.Err)
-
-	err := cmd.ExecuteContext(ctx)
-	if err == nil {
-		err = safetext.Lost(std.Out)
-	}
+	err := console.RunProgram(ctx, cmd, args)
 	if err == nil {
 		return console.ExitOK
 	}
@@ -98,8 +90,8 @@ func run(ctx context.Context, args []string, std console.Streams) int {
 }
 
 func rootCommand(std console.Streams) *cobra.Command {
-	var root string
-	var check, version bool
+	root := os.Getenv("ROLEKEY_ROOT")
+	var check bool
 
 	cmd := &cobra.Command{
 		Use:   "noded",
@@ -110,15 +102,8 @@ func rootCommand(std console.Streams) *cobra.Command {
   noded join -    # then paste the token that gnt-node add printed
   noded status
   noded leave --yes`,
-		Args:          arguments(0, 0),
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if version {
-				_, err := fmt.Fprintln(std.Out, "noded", buildinfo.Version())
-				return err
-			}
-
 			at, err := paths.NewLayout(root)
 			if err != nil {
 				return err
@@ -139,11 +124,9 @@ func rootCommand(std console.Streams) *cobra.Command {
 		},
 	}
 
-	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"),
-		"look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
+	console.PrepareProgram(cmd, std, "noded")
+	console.AddRootFlag(cmd.PersistentFlags(), &root)
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
-	// Define --version by hand, because cobra's built-in flag would make the binary larger.
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version")
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),

@@ -47,7 +47,7 @@ func probeCommand(root *string, std console.Streams) *cobra.Command {
 
 func printProbe(w io.Writer, r rpc.ProbeResult, asJSON bool) error {
 	if asJSON {
-		return printJSON(w, r)
+		return console.WriteJSON(w, r)
 	}
 
 	fmt.Fprintf(w, "Used this node's %s certificate, digest %s\n", r.Certificate, r.Digest)

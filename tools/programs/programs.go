@@ -26,12 +26,7 @@ var programs = []program{
 }
 
 func commands(p cli.Program) func([]string, func(string) string) int {
-	return func(args []string, names func(string) string) int {
-		if names != nil {
-			p = cli.Renamed(p, names)
-		}
-		return cli.Start(p, args)
-	}
+	return func(args []string, names func(string) string) int { return cli.Start(p, args, names) }
 }
 
 // Run runs the program named by argv[0], such as gnt-node, and returns its exit code. If argv[0]

@@ -1,16 +1,15 @@
 package programs
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/buildinfo"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/console"
 	"rolekey/tools/ganeti/command"
@@ -20,25 +19,30 @@ import (
 // runWord runs the program selected by the first argument, as in "rolekey node list", and returns its
 // exit code.
 func runWord(args []string) int {
-	code := 0
-	cmd := rootCommand(&code)
-	cmd.SetOut(&safetext.Writer{Out: os.Stdout})
-	cmd.SetErr(&safetext.Writer{Out: os.Stderr})
-	cmd.SetArgs(wordFirst(cmd, args))
+	ctx := context.Background() // the selected program handles the signals
+	std := console.OpenStreams(ctx, nil)
+	code := console.ExitOK
+	cmd := rootCommand(std, &code)
 
-	if failed, err := cmd.ExecuteC(); err != nil {
-		if failed == cmd && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-			err = refuseWords(cmd, args)
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "rolekey: %s\n", strings.TrimSpace(err.Error()))
-		return 1
+	words := wordFirst(cmd, args)
+	err := console.RunProgram(ctx, cmd, words)
+	if err == nil {
+		return code
 	}
-	return code
+	if exit, ok := errors.AsType[*console.ExitError](err); ok {
+		return exit.Code
+	}
+
+	if failed, _, _ := cmd.Find(words); failed == cmd && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		err = refuseWords(cmd, args)
+	}
+	fmt.Fprintf(std.Err, "rolekey: %s\n", strings.TrimSpace(err.Error()))
+	return console.ExitFailed
 }
 
 // rootCommand returns the "rolekey" command, which has a subcommand for each program. The program that
 // runs stores its exit code in *code.
-func rootCommand(code *int) *cobra.Command {
+func rootCommand(std console.Streams, code *int) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rolekey",
 		Short: "Control who is root on a cluster of Linux machines",
@@ -47,22 +51,9 @@ func rootCommand(code *int) *cobra.Command {
   rolekey node list
   rolekey cluster verify
   rolekey noded status`,
-		SilenceUsage:  true,
-		SilenceErrors: true,
 	}
 
-	// Define --version by hand, because cobra's built-in version flag makes the binary larger.
-	version := cmd.Flags().BoolP("version", "v", false, "print the version")
-	cmd.Run = func(*cobra.Command, []string) {
-		if *version {
-			fmt.Fprintln(cmd.OutOrStdout(), "rolekey", buildinfo.Version())
-			return
-		}
-		*code = 1
-		cmd.SetOut(cmd.ErrOrStderr())
-		_ = cmd.Help() // Help never returns an error
-	}
-
+	console.PrepareProgram(cmd, std, "rolekey")
 	addPrograms(cmd, code)
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	help.Install(cmd, refuseWords)
@@ -70,7 +61,7 @@ func rootCommand(code *int) *cobra.Command {
 }
 
 // BuildTree returns the commands of rolekey itself, for generating documentation.
-func BuildTree() *cobra.Command { return rootCommand(new(int)) }
+func BuildTree() *cobra.Command { return rootCommand(console.Streams{}, new(int)) }
 
 func addPrograms(cmd *cobra.Command, code *int) {
 	for _, p := range programs {

@@ -17,9 +17,9 @@ import (
 
 // App holds the state of one run of a command.
 type App struct {
-	In       io.Reader       // nil means standard input
-	Done     <-chan struct{} // closed when the program is interrupted
-	Out, Err io.Writer       // standard output and error, with control characters escaped
+	console.Streams
+
+	Done <-chan struct{} // closed when the program is interrupted
 	// Notes receives progress messages and hints. On a terminal it is the same as Err. Otherwise it
 	// writes to the buffer in the field "held".
 	Notes  io.Writer
@@ -61,13 +61,13 @@ func (a *App) preferUpgrade(ctx context.Context, err error) error {
 	return cmp.Or(a.Client.CheckRelease(ctx), err)
 }
 
-// OpenOutput sets up the output streams at the start of a run. Unless stderr is a terminal, the text
-// from PrintNote is buffered instead of printed.
-func (a *App) OpenOutput(ctx context.Context, stdout, stderr io.Writer) {
-	a.Out, a.Err = &safetext.Writer{Out: stdout}, &safetext.Writer{Out: stderr}
+// StartRun prepares a run of a command with the streams std. Unless standard error is a terminal, the
+// text from PrintNote is buffered instead of printed.
+func (a *App) StartRun(ctx context.Context, std console.Streams) {
+	a.Streams = std
 	a.Now = time.Now
 	a.Done = ctx.Done()
-	a.Notes = &safetext.Writer{Out: &a.held}
+	a.Notes = &safetext.Writer{Out: &a.held, Edit: std.Edit}
 	if a.IsInteractive() {
 		a.Notes = a.Err
 	}
@@ -79,9 +79,6 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 	err = a.preferUpgrade(ctx, preferTunnelError(err))
 	a.closeLink()
 
-	if err == nil {
-		err = safetext.Lost(a.Out)
-	}
 	if err == nil {
 		err = a.checkConfirmed()
 	}

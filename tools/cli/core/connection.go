@@ -3,9 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/pflag"
 
@@ -64,13 +62,9 @@ func (f *remoteFlags) SelectServer() (*client.Server, error) {
 
 // CreateClient sets Client according to the flags.
 func (a *App) CreateClient() error {
-	at := paths.Layout{Root: cmp.Or(a.Root, os.Getenv("ROLEKEY_ROOT"))}
-	if at.Root != "" {
-		root, err := filepath.Abs(at.Root)
-		if err != nil {
-			return fmt.Errorf("find root directory: %w", err)
-		}
-		at.Root = root
+	at, err := paths.NewLayout(cmp.Or(a.Root, os.Getenv("ROLEKEY_ROOT")))
+	if err != nil {
+		return err
 	}
 
 	server, err := a.Remote.SelectServer()
@@ -119,6 +113,6 @@ func (a *App) WarnOfUnusedConnection(reason string) {
 
 // AddConnectionFlags adds the flags that select the cluster.
 func (a *App) AddConnectionFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&a.Root, "root", "", "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
+	console.AddRootFlag(fs, &a.Root)
 	a.Remote.addFlags(fs)
 }

@@ -3,19 +3,10 @@ package core
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"rolekey/internal/safetext"
 	"rolekey/tools/console"
 )
-
-// OpenInput returns standard input. The result is a *console.Keyboard if standard input is a terminal.
-func (a *App) OpenInput() io.Reader {
-	if a.In == nil {
-		return console.NewKeyboard(os.Stdin, a.Done)
-	}
-	return a.In
-}
 
 // ReadHidden prints a prompt, and reads a line without echo.
 func (a *App) ReadHidden(in *console.Keyboard, text string) ([]byte, error) {
@@ -31,7 +22,7 @@ func (a *App) ReadHidden(in *console.Keyboard, text string) ([]byte, error) {
 // RequireConfirmation asks a yes/no question and reads the answer from standard input. Unless the user
 // agrees, it returns an error with console.ExitDeclined.
 func (a *App) RequireConfirmation(question string) error {
-	if a.AskQuestion(a.OpenInput(), question) {
+	if a.AskQuestion(a.In, question) {
 		return nil
 	}
 	return console.ErrDeclined

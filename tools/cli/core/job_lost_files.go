@@ -16,7 +16,7 @@ import (
 // copy of these files. On a terminal, ChangeNode asks for confirmation before such files are deleted.
 // Scripts just get the job's warning.
 func ChangeNode(ctx context.Context, a *App, s Submission, verb, path string, body any, describe JobDescriber) error {
-	_, hasKeyboard := a.OpenInput().(*console.Keyboard)
+	_, hasKeyboard := a.In.(*console.Keyboard)
 	canAsk := hasKeyboard && a.IsInteractive()
 	awaitsChange := !s.DryRun && !s.Submit
 	if canAsk && awaitsChange {

@@ -29,7 +29,7 @@ type identity struct {
 // ReadIdentity reads a file with age identities or an SSH private key. The caller must call ClearKeys
 // on the result when done.
 func ReadIdentity(a *App, file string) (*identity, error) {
-	return readIdentityFrom(a, file, a.OpenInput())
+	return readIdentityFrom(a, file, a.In)
 }
 
 var errHasPassphrase = errors.New("it has a passphrase")
@@ -107,7 +107,7 @@ func (i *identity) DecryptFile(files []string) (cluster.Secret, error) {
 
 // askPassphrase prompts for the file's passphrase on the terminal, even if standard input is a pipe.
 func (i *identity) askPassphrase() ([]byte, error) {
-	in := i.a.OpenInput()
+	in := i.a.In
 	if _, typed := in.(*console.Keyboard); !typed && findTerminal() != "" {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 			defer tty.Close()

@@ -43,7 +43,7 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 // ReadOneRecipient returns the public key that the value of a command-line option specifies, as one
 // line of text. It returns an error if the value specifies several keys.
 func ReadOneRecipient(a *App, option, given string) (string, error) {
-	keys, err := readRecipientValue(option, given, a.OpenInput(), a.Now())
+	keys, err := readRecipientValue(option, given, a.In, a.Now())
 	if err != nil {
 		return "", err
 	}

@@ -100,7 +100,7 @@ func obtainProofCode(ctx context.Context, a *core.App, f LockFlags) (string, err
 	switch f.proof {
 	case "":
 	case "-":
-		return readCode(a.OpenInput())
+		return readCode(a.In)
 	default:
 		return f.proof, nil
 	}
@@ -182,7 +182,7 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 		}
 	}
 
-	in, ok := a.OpenInput().(*console.Keyboard)
+	in, ok := a.In.(*console.Keyboard)
 	if !ok {
 		return "", &console.ExitError{
 			Code: console.ExitDeclined,

@@ -107,10 +107,10 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 }
 
 func readLockKey(a *core.App) ([]byte, error) {
-	if in, ok := a.OpenInput().(*console.Keyboard); ok {
+	if in, ok := a.In.(*console.Keyboard); ok {
 		return promptLockKey(func(text string) ([]byte, error) { return a.ReadHidden(in, text) })
 	}
-	key, err := usertext.ReadBytes("-", a.OpenInput(), MaxLockKey)
+	key, err := usertext.ReadBytes("-", a.In, MaxLockKey)
 	if err != nil {
 		return nil, fmt.Errorf("read lock key: %w", err)
 	}

@@ -101,7 +101,7 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 }
 
 func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
-	text, err := usertext.ReadBytes(path, a.OpenInput(), teamfile.MaxFile)
+	text, err := usertext.ReadBytes(path, a.In, teamfile.MaxFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the list of administrators: %w", err)
 	}

@@ -20,7 +20,7 @@ const MaxCSR = 64 << 10
 // readCSR returns the certificate request in a file, in DER. It returns no other part of the
 // file, so a private key is never sent to the master.
 func readCSR(a *core.App, file string) ([]byte, error) {
-	data, err := usertext.ReadBytes(file, a.OpenInput(), MaxCSR)
+	data, err := usertext.ReadBytes(file, a.In, MaxCSR)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate request: %w", err)
 	}

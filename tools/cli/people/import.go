@@ -73,7 +73,7 @@ func importUsers(ctx context.Context, a *core.App, path string) error {
 }
 
 func readUsers(a *core.App, path string) (users []rapiusers.Line, warnings []string, err error) {
-	text, err := usertext.Read(path, a.OpenInput(), MaxUsersFile)
+	text, err := usertext.Read(path, a.In, MaxUsersFile)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read users: %w", err)
 	}

@@ -84,7 +84,7 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 // returns the people who can do so afterwards.
 func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func(present []wire.Person) []wire.Person) (warned bool, err error) {
 	var present []wire.Person
-	if _, typed := a.OpenInput().(*console.Keyboard); !typed || !a.IsInteractive() || f.force || a.Client.Get(ctx, "/2/administrators", &present) != nil {
+	if _, typed := a.In.(*console.Keyboard); !typed || !a.IsInteractive() || f.force || a.Client.Get(ctx, "/2/administrators", &present) != nil {
 		return false, nil
 	}
 

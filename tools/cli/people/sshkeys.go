@@ -55,7 +55,7 @@ func readSSHKeys(a *core.App, args []string) (keys []personKey, err error) {
 // loadSSHKeys parses the public keys in arg, which is a key, a file name, or "-" for standard input.
 // source is the name by which messages refer to that input.
 func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, err error) {
-	in, err := pubkeys.Load(arg, a.OpenInput(), MaxPublicKeys)
+	in, err := pubkeys.Load(arg, a.In, MaxPublicKeys)
 	if err != nil {
 		return nil, "", fmt.Errorf("read SSH keys: %w", err)
 	}

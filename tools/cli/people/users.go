@@ -194,7 +194,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 		return obtainPassword(a, file)
 	}
 
-	in, ok := a.OpenInput().(*console.Keyboard)
+	in, ok := a.In.(*console.Keyboard)
 	if !ok {
 		return nil, console.UsageErrorf("standard input is not a terminal, " +
 			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")
@@ -220,7 +220,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 // obtainPassword reads the password from the first line of a file. Leading and trailing whitespace is
 // part of the password, as it is at the terminal, but causes a warning because it may be unintended.
 func obtainPassword(a *core.App, file string) ([]byte, error) {
-	text, err := usertext.Read(file, a.OpenInput(), MaxPasswordFile)
+	text, err := usertext.Read(file, a.In, MaxPasswordFile)
 	if err != nil {
 		return nil, fmt.Errorf("read password: %w", err)
 	}

@@ -204,7 +204,7 @@ var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 // because, by convention, $VISUAL and $EDITOR may contain options.
 func runEditor(ctx context.Context, a *core.App, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
-	if _, typed := a.OpenInput().(*console.Keyboard); a.In == nil && !typed && editor == "" {
+	if _, typed := a.In.(*console.Keyboard); a.In == nil && !typed && editor == "" {
 		return console.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
 
@@ -220,10 +220,9 @@ func runEditor(ctx context.Context, a *core.App, path string) error {
 	// Ignore cancellation of ctx. Ctrl-C is meant for the editor, which must not be killed while it has
 	// unsaved text.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", editor+` "$@"`, editor, path)
-	cmd.Stdout, cmd.Stderr = safetext.Raw(a.Out), safetext.Raw(a.Err)
-	if a.In == nil {
-		cmd.Stdin = os.Stdin
-	}
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = safetext.Raw(a.Out)
+	cmd.Stderr = safetext.Raw(a.Err)
 	if err := cmd.Run(); err != nil {
 		return &console.ExitError{Code: console.ExitFailed, Text: fmt.Sprintf("The editor %s has failed: %v", editor, err)}
 	}

@@ -60,7 +60,7 @@ func newGrantsApplyCommand(a *core.App) *cobra.Command {
 // readGrants reads and validates the grant definitions in the file at path. The master would find the
 // same errors, but could not include the file's name in them.
 func readGrants(a *core.App, path string) (string, error) {
-	text, err := usertext.Read(path, a.OpenInput(), grants.MaxText)
+	text, err := usertext.Read(path, a.In, grants.MaxText)
 	if err != nil {
 		return "", fmt.Errorf("read grants: %w", err)
 	}

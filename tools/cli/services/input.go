@@ -29,7 +29,7 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 		path = args[1]
 	}
 
-	in := a.OpenInput()
+	in := a.In
 	if f, ok := in.(*console.Keyboard); ok && path == "-" && k.word == secretValue.word {
 		return promptSecret(a, f, args[0])
 	}

@@ -29,11 +29,11 @@ func (a *app) newAdoptCommand() *cobra.Command {
   rolekey ganeti adopt --recovery-recipient alice.pub --people-only --admin alice --ssh-key alice.pub`,
 		Args: refuseArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opts, err := f.readOptions(a.in, time.Now())
+			opts, err := f.readOptions(a.In, time.Now())
 			if err != nil {
 				return err
 			}
-			warnOfEmergencyKeys(a.err, opts.Admin)
+			warnOfEmergencyKeys(a.Err, opts.Admin)
 
 			adopter, err := a.newAdopter(opts)
 			if err != nil {
@@ -141,7 +141,7 @@ func (a *app) explainUnfinished(err error) error {
 			a.printWarning("The pins could not be removed: %v", refused.Cleanup)
 		}
 	} else {
-		code = cli.Report(a.err, err)
+		code = cli.Report(a.Err, err)
 	}
 	return &console.ExitError{Code: code, Text: "The adoption is not finished. Run the command again; rolekey ganeti release reverses it."}
 }

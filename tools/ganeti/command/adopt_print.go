@@ -25,9 +25,9 @@ var originTexts = map[ganeti.KeyOrigin]string{
 // showAdoptionPlan prints the plan in human-readable form. With --json, it prints to standard error
 // instead, and only if a confirmation prompt follows (asks is true).
 func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
-	w := a.out
+	w := a.Out
 	if a.asJSON {
-		w = a.err
+		w = a.Err
 		if !asks {
 			return
 		}
@@ -85,7 +85,7 @@ func (a *app) printProblems(problems []adopt.Problem) {
 	for _, p := range problems {
 		list = append(list, p.AsFinding())
 	}
-	printFindings(a.err, finding.Reader{}, list)
+	printFindings(a.Err, finding.Reader{}, list)
 }
 
 func (a *app) announceStep(text string) {

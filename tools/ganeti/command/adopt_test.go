@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/adopt"
 	"rolekey/tools/ganeti/ganetitest"
@@ -38,7 +39,7 @@ func TestAdoptRefusesWrongInput(t *testing.T) {
 		"not a node of Ganeti":         {"--recovery-recipient", key},
 	} {
 		var out, errs bytes.Buffer
-		code := Run(t.Context(), append([]string{"adopt", "--root", t.TempDir()}, args...), strings.NewReader(""), &out, &errs)
+		code := run(t.Context(), append([]string{"adopt", "--root", t.TempDir()}, args...), console.NewStreams(t.Context(), strings.NewReader(""), &out, &errs, nil))
 		if code != 1 || out.Len() > 0 || !strings.Contains(errs.String(), want) || strings.Contains(errs.String(), "c2VjcmV0") {
 			t.Errorf("%q: exit %d, %q, %q; want %q", args, code, &out, &errs, want)
 		}
@@ -68,7 +69,7 @@ func adoptInMemory(t *testing.T, f adoptFlags, asJSON bool, answer string, chang
 	}
 	change(c)
 	var stdout, stderr bytes.Buffer
-	a := &app{in: strings.NewReader(answer), out: &safetext.Writer{Out: &stdout}, err: &safetext.Writer{Out: &stderr}, asJSON: asJSON}
+	a := &app{In: strings.NewReader(answer), Out: &safetext.Writer{Out: &stdout}, Err: &safetext.Writer{Out: &stderr}, asJSON: asJSON}
 	code = a.reportError(a.runAdoption(t.Context(), &adopt.Adopter{
 		Options: adopt.Options{Mode: cluster.GanetiFull, Recipients: []string{"age1"}},
 		Self:    c.Config.Master, Local: c.Machine(c.Config.Master), CheckVersion: func(string) error { return nil },

@@ -8,17 +8,13 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/buildinfo"
 	"rolekey/internal/paths"
-	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/client"
 	"rolekey/tools/console"
@@ -27,11 +23,11 @@ import (
 
 // app holds the standard streams and common options for one invocation of "rolekey ganeti".
 type app struct {
-	in       io.Reader
-	out, err io.Writer // both escape control characters; safetext.Raw returns the underlying writer
-	args     []string
-	layout   paths.Layout
-	asJSON   bool
+	console.Streams
+
+	args   []string
+	layout paths.Layout
+	asJSON bool
 }
 
 // subcommands holds the constructors of all subcommands. Each subcommand's file registers its
@@ -42,19 +38,13 @@ var subcommands []func(*app) *cobra.Command
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, client.FindSessionKey()), args, console.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
+	return run(rpc.WithSessionKey(ctx, client.FindSessionKey()), args, console.OpenStreams(ctx, nil))
 }
 
-// Run runs "rolekey ganeti ARGS" and returns its exit code.
-func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	a := &app{in: stdin, out: &safetext.Writer{Out: stdout}, err: &safetext.Writer{Out: stderr}, args: args}
-	cmd := a.newRootCommand()
-	cmd.SetArgs(append([]string{}, args...)) // never pass nil, which would make cobra read os.Args
-	err := cmd.ExecuteContext(ctx)
-	if err == nil {
-		err = safetext.Lost(a.out)
-	}
-	return a.reportError(err)
+// run executes one command line and returns the exit code.
+func run(ctx context.Context, args []string, std console.Streams) int {
+	a := &app{Streams: std, args: args}
+	return a.reportError(console.RunProgram(ctx, a.newRootCommand(), args))
 }
 
 func (a *app) newRootCommand() *cobra.Command {
@@ -63,19 +53,13 @@ func (a *app) newRootCommand() *cobra.Command {
 		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: "rolekey ganeti"},
 		Short:             Summary,
 		Args:              cobra.ArbitraryArgs,
-		SilenceUsage:      true,
-		SilenceErrors:     true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}, // rolekey itself provides the completion scripts
-		RunE:              a.runRootCommand,
+		RunE:              refuseCommandLine,
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.checkOptions(c) },
 	}
 
-	cmd.Flags().BoolP("version", "v", false, "print the version")
-	cmd.PersistentFlags().StringVar(&a.layout.Root, "root", "", "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
-
-	cmd.SetIn(a.in)
-	cmd.SetOut(a.out)
-	cmd.SetErr(a.err)
+	console.PrepareProgram(cmd, a.Streams, "rolekey ganeti (Rolekey)")
+	console.AddRootFlag(cmd.PersistentFlags(), &a.layout.Root)
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageErrorf("%v", help.ExplainFlagError(c, err))
 	})
@@ -94,16 +78,12 @@ func BuildTree() *cobra.Command { return new(app).newRootCommand() }
 // Summary describes "rolekey ganeti" in one line.
 const Summary = "Manage SSH access on an existing Ganeti cluster"
 
-func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
+// refuseCommandLine returns the error for a command line whose subcommand is unknown or missing.
+func refuseCommandLine(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return explainUnknownCommand(cmd, args)
 	}
-	if version, _ := cmd.Flags().GetBool("version"); version {
-		a.printData("rolekey ganeti (Rolekey) %s", buildinfo.Version())
-		return nil
-	}
-	cmd.SetOut(a.err)
-	return errors.Join(cmd.Help(), &console.ExitError{Code: console.ExitFailed, Text: ""})
+	return console.RefuseNoCommand(cmd)
 }
 
 // checkOptions rejects options that would otherwise be silently ignored. It also resolves --root or

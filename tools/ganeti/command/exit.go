@@ -21,10 +21,10 @@ func usageErrorf(format string, args ...any) error {
 func (a *app) reportError(err error) int {
 	var exit *console.ExitError
 	if !errors.As(err, &exit) {
-		return cli.Report(a.err, err)
+		return cli.Report(a.Err, err)
 	}
 	if exit.Text != "" {
-		fmt.Fprintln(a.err, exit.Text)
+		fmt.Fprintln(a.Err, exit.Text)
 	}
 	return exit.Code
 }

@@ -16,10 +16,10 @@ import (
 // are escaped, because the arguments may come from other nodes.
 
 // printData prints a line of the result to standard output. It must not be called with --json.
-func (a *app) printData(format string, args ...any) { printLine(a.out, format, args) }
+func (a *app) printData(format string, args ...any) { printLine(a.Out, format, args) }
 
 // printWarning prints a line to standard error.
-func (a *app) printWarning(format string, args ...any) { printLine(a.err, format, args) }
+func (a *app) printWarning(format string, args ...any) { printLine(a.Err, format, args) }
 
 func printLine(w io.Writer, format string, args []any) {
 	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
@@ -39,7 +39,7 @@ func (a *app) addJSONFlag(cmd *cobra.Command) {
 
 // printJSON prints a value as indented JSON.
 func (a *app) printJSON(v any) error {
-	if err := console.WriteJSON(a.out, v); err != nil {
+	if err := console.WriteJSON(a.Out, v); err != nil {
 		return fmt.Errorf("print JSON: %w", err)
 	}
 	return nil
@@ -47,7 +47,7 @@ func (a *app) printJSON(v any) error {
 
 // requireConfirmation asks a question on standard error. Every answer except y or yes means no.
 func (a *app) requireConfirmation(question string) error {
-	if !console.AskQuestion(a.in, a.err, question) {
+	if !console.AskQuestion(a.In, a.Err, question) {
 		return console.ErrDeclined
 	}
 

@@ -13,7 +13,7 @@ import (
 func TestReleaseRefusesAnUnusableIdentity(t *testing.T) {
 	for _, identity := range []string{"", t.TempDir()} {
 		var out strings.Builder
-		code := Run(t.Context(), []string{"release", "--root", t.TempDir(), "--identity", identity}, strings.NewReader(""), &out, &out)
+		code := run(t.Context(), []string{"release", "--root", t.TempDir(), "--identity", identity}, console.NewStreams(t.Context(), strings.NewReader(""), &out, &out, nil))
 		if code != console.ExitFailed || !strings.Contains(out.String(), "--identity") {
 			t.Errorf("--identity %q: exit code %d: %s", identity, code, &out)
 		}
@@ -22,7 +22,7 @@ func TestReleaseRefusesAnUnusableIdentity(t *testing.T) {
 
 func TestReleaseNamesWhatIsOpen(t *testing.T) {
 	var out strings.Builder
-	a := &app{err: &safetext.Writer{Out: &out}}
+	a := &app{Err: &safetext.Writer{Out: &out}}
 	code := a.reportError(a.reportUnreleased([]release.Open{{Node: "node2", Text: "no\nroute\x1b[2J", Remedy: "start it"}}, "AGAIN"))
 	text := out.String()
 	if code != console.ExitPending || !strings.Contains(text, "node2") || !strings.Contains(text, "start it") || !strings.HasSuffix(text, "  AGAIN\n") {

@@ -16,7 +16,7 @@ func (a *app) newServeCallCommand() *cobra.Command {
 		Hidden: true,
 		Args:   refuseArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return host.ServeCall(cmd.Context(), host.NewLocal(a.layout), a.in, safetext.Raw(a.out))
+			return host.ServeCall(cmd.Context(), host.NewLocal(a.layout), a.In, safetext.Raw(a.Out))
 		},
 	}
 }

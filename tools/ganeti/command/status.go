@@ -142,12 +142,12 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	if self != r.View.Master {
 		reader.Route.Way = finding.WayNone
 	}
-	printFindings(a.out, reader, r.Findings)
+	printFindings(a.Out, reader, r.Findings)
 }
 
 func (a *app) printRoles(r statusReport) {
 	a.printData("")
-	console.WriteItems(a.out, []console.Item{
+	console.WriteItems(a.Out, []console.Item{
 		{Key: "Mode", Value: string(r.Mode)},
 		{Key: "Ganeti's master", Value: cmp.Or(string(r.GanetiMaster), "unknown")},
 		{Key: "Rolekey's master", Value: string(r.RolekeyMaster)},

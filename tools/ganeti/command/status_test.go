@@ -21,7 +21,7 @@ func TestStatusNamesOmittedChecks(t *testing.T) {
 			var out strings.Builder
 			var r status.Report
 			r.View.Record.Mode = mode
-			a := &app{out: &safetext.Writer{Out: &out}, asJSON: c.asJSON}
+			a := &app{Out: &safetext.Writer{Out: &out}, asJSON: c.asJSON}
 			err := a.printStatus(r, "node1")
 
 			withoutSpaces := strings.Join(strings.Fields(out.String()), "")

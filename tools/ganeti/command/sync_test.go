@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/console"
 	"rolekey/tools/ganeti"
 	"rolekey/tools/ganeti/rolesync"
 	"rolekey/tools/ganeti/status"
@@ -22,7 +23,7 @@ func TestSyncAndStatusWithoutGaneti(t *testing.T) {
 		"sync node1": "too many", "sync --hook --dry-run": "none of the others", "sync --hook": "", "sync --timer": "",
 	} {
 		var out, errs bytes.Buffer
-		code := Run(t.Context(), append(strings.Fields(line), "--root", t.TempDir()), strings.NewReader(""), &out, &errs)
+		code := run(t.Context(), append(strings.Fields(line), "--root", t.TempDir()), console.NewStreams(t.Context(), strings.NewReader(""), &out, &errs, nil))
 		if (code == 0) != (want == "") || out.Len() > 0 || !strings.Contains(errs.String(), want) || want == "" && errs.Len() > 0 {
 			t.Errorf("%s: exit %d, %q, %q", line, code, &out, &errs)
 		}
@@ -35,7 +36,7 @@ func TestSyncNamesWhatIsOpenInOneLine(t *testing.T) {
 		3: errors.New("no\nmaster\x1b"),
 	} {
 		var errs bytes.Buffer
-		s := &syncRun{app: &app{err: &safetext.Writer{Out: &errs}}}
+		s := &syncRun{app: &app{Err: &safetext.Writer{Out: &errs}}}
 		s.addIssues([]rolesync.Issue{{Text: "first\nsecond"}})
 		code := s.reportError(s.explainFailure(t.Context(), ganeti.Config{UUID: "read"}, cause))
 		if text := errs.String(); code != want || strings.Count(text, "\n") != 1 || !strings.Contains(text, "no master") || !strings.Contains(text, "second") || strings.Contains(text, "\x1b") {
@@ -55,7 +56,7 @@ func TestStatusExitsWithZeroOnlyIfAllIsKnownAndWell(t *testing.T) {
 	}{{nil, 0}, {finding.List{unknown}, 3}, {finding.List{held}, 3}, {finding.List{unknown, {Code: finding.Code(wire.GanetiKeyAuthorized)}}, 1}} {
 		for _, asJSON := range []bool{false, true} {
 			var out bytes.Buffer
-			a := &app{out: &safetext.Writer{Out: &out}, asJSON: asJSON}
+			a := &app{Out: &safetext.Writer{Out: &out}, asJSON: asJSON}
 			code := a.reportError(a.printStatus(status.Report{Snapshot: snapshot, Findings: c.findings}, "node1"))
 			if got := out.String(); code != c.want || !strings.Contains(got, "node1") || strings.Contains(got, "\x1b") || strings.Contains(got, "\nERROR\n") {
 				t.Errorf("%+v: exit %d, %q", c.findings, code, got)
@@ -74,7 +75,7 @@ func TestStatusPrintsOneCauseOnce(t *testing.T) {
 		})
 	}
 	var out bytes.Buffer
-	(&app{out: &safetext.Writer{Out: &out}}).printStatusFindings(r, "node1")
+	(&app{Out: &safetext.Writer{Out: &out}}).printStatusFindings(r, "node1")
 	const want = "Problems found: 1.\nERROR: node3, node4: it differs\n  On this node:\n    rolekey ganeti sync\n  On node2:\n    rolekey cluster verify\n"
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
