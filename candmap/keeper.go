@@ -233,21 +233,21 @@ func (k *Keeper) Fresh() bool { return k.Left() > 0 }
 
 // acquireLock acquires the given channel lock, k.installLock or k.disk. It returns an error if ctx is done
 // while it waits. A free lock is acquired even if ctx is already done.
-func (k *Keeper) acquireLock(ctx context.Context, installLock chan struct{}) error {
+func (k *Keeper) acquireLock(ctx context.Context, lock chan struct{}) error {
 	select {
-	case installLock <- struct{}{}:
+	case lock <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case installLock <- struct{}{}:
+	case lock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (k *Keeper) releaseLock(installLock chan struct{}) { <-installLock }
+func (k *Keeper) releaseLock(lock chan struct{}) { <-lock }
 
 // renewLeaseFrom renews the lease from t, the timestamp of a verified map or beacon. The caller must
 // hold the lock k.news.

@@ -40,7 +40,7 @@ type member struct {
 
 	uncertainties map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxUnidentified
 
-	sighted    []remaining.ReportedAccess // access that the last report shows
+	found      []remaining.ReportedAccess // access that the last report shows
 	unanswered []remaining.ReportedAccess // access that earlier reports showed and that was not checked again
 
 	assumedRevoked []string // fingerprints of keys to treat as revoked even if valid; see examineMachine

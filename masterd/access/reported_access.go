@@ -63,7 +63,7 @@ func (m *member) listReportedAccess() (list []remaining.ReportedAccess) {
 		}
 		return 1
 	}
-	all := slices.Concat(m.sighted, m.unanswered)
+	all := slices.Concat(m.found, m.unanswered)
 	slices.SortStableFunc(all, func(a, b remaining.ReportedAccess) int { return rank(a) - rank(b) })
 
 	for _, s := range all {
@@ -75,12 +75,12 @@ func (m *member) listReportedAccess() (list []remaining.ReportedAccess) {
 	return list
 }
 
-// noteReportedAccess fills m.sighted with the access that the checks have found in the node's report and
+// noteReportedAccess fills m.found with the access that the checks have found in the node's report and
 // that must be kept after this report is replaced.
 func (m *member) noteReportedAccess() {
 	for _, f := range slices.Concat(m.accessPaths, m.listed) {
 		if f.isSighted() {
-			m.sighted = append(m.sighted, m.describeReportedAccess(f))
+			m.found = append(m.found, m.describeReportedAccess(f))
 		}
 	}
 
@@ -93,15 +93,15 @@ func (m *member) noteReportedAccess() {
 		m.noteSource()
 	}
 	if r.hasGap(fault.UncheckedConnection, "") {
-		m.sighted = append(m.sighted, remaining.ReportedAccess{Reason: remaining.Unknown, Credential: remaining.Connection})
+		m.found = append(m.found, remaining.ReportedAccess{Reason: remaining.Unknown, Credential: remaining.Connection})
 	}
 }
 
-// noteSource adds a record to m.sighted if the node has reported that its sshd has an additional source
+// noteSource adds a record to m.found if the node has reported that its sshd has an additional source
 // of keys, such as an AuthorizedKeysCommand.
 func (m *member) noteSource() {
 	if cause := m.heard.findSourceID(m.dismissed); cause != "" {
-		m.sighted = append(m.sighted, remaining.ReportedAccess{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
+		m.found = append(m.found, remaining.ReportedAccess{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
 	}
 }
 

@@ -20,7 +20,7 @@ func (m *member) listUnanswered() []remaining.ReportedAccess {
 	}
 
 	return slices.DeleteFunc(slices.Clone(earlier), func(s remaining.ReportedAccess) bool {
-		return (r != nil && m.isAnswered(s)) || slices.ContainsFunc(m.sighted, s.Matches)
+		return (r != nil && m.isAnswered(s)) || slices.ContainsFunc(m.found, s.Matches)
 	})
 }
 

@@ -48,14 +48,14 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, propagation engine.Propag
 	for {
 		if propagation.Done == propagation.All {
 			floor, stop := context.WithTimeout(limit, overlapFloor)
-			clients = g.listUnsettled(limit, at, clients, true)
+			clients = g.awaitLogins(limit, at, clients, true)
 			if len(clients) == 0 {
 				<-floor.Done()
 			}
 			stop()
 
 			if len(clients) == 0 && limit.Err() == nil {
-				servers = g.listUnsettled(limit, at, servers, false)
+				servers = g.awaitLogins(limit, at, servers, false)
 			}
 			if len(clients)+len(servers) == 0 {
 				return nil
@@ -99,10 +99,10 @@ func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, sto
 	return limit, func() { cancel(); <-done }
 }
 
-// listUnsettled asks the nodes to wait for the SSH logins in progress that may need the old keys. It
+// awaitLogins asks the nodes to wait for the SSH logins in progress that may need the old keys. It
 // returns the nodes that did not confirm the end of that wait. If clients is true, the nodes check
 // their outgoing ssh processes. Otherwise they check their incoming logins.
-func (g *SSHRotation) listUnsettled(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
+func (g *SSHRotation) awaitLogins(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
 	end, _ := ctx.Deadline()
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}
 	answers := task.Collect(nodes, engine.MaxParallelCalls, func(id cluster.NodeID) (rpc.SSHSettleReply, error) { return g.Master.AwaitSSHLogins(ctx, id, req) })

@@ -296,7 +296,7 @@ func TestIntroduction(t *testing.T) {
 	}
 }
 
-// TestIntroductionOutlivesManyMaps: the maps that changed the authority are kept for
+// TestIntroductionOutlivesManyMaps: the maps that changed the signers are kept for
 // ever, so a join token that pins one of them stays valid.
 func TestIntroductionOutlivesManyMaps(t *testing.T) {
 	n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})

@@ -67,7 +67,7 @@ func (o *office) Added(_ context.Context, name cluster.Name, _ string) error {
 
 func (o *office) Beacon() (candmap.Envelope, bool) { return candmap.Envelope{}, false }
 
-// Chain returns the maps that changed the authority, and the newest map, as the keeper
+// Chain returns the maps that changed the signers, and the newest map, as the keeper
 // does.
 func (o *office) Chain(from cluster.Version) []candmap.Envelope {
 	var out []candmap.Envelope

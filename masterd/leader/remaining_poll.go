@@ -90,14 +90,14 @@ func (w *accessWatch) beginRetries(a *accessAnswers) {
 
 // followAccess polls the nodes until ctx is done, to keep the list of remaining access up to date.
 func (l *Leader) followAccess(ctx context.Context) error {
-	// settled is the state for which pollAccess found nothing left to query or store. It is nil while
+	// idle is the state for which pollAccess found nothing left to query or store. It is nil while
 	// there is work to do.
-	var settled *state.State
+	var idle *state.State
 	for {
 		// Wait a full round while nodes still have to be polled. When idle, wake up at the process's
 		// shared tick instead.
 		pause := accessRound
-		if settled != nil {
+		if idle != nil {
 			pause = task.Align(pause)
 		}
 		if err := task.Pause(ctx, pause, nil); err != nil {
@@ -105,14 +105,14 @@ func (l *Leader) followAccess(ctx context.Context) error {
 		}
 
 		st := l.cfg.Raft.State()
-		if st == settled && !l.isAccessDue(st) {
+		if st == idle && !l.isAccessDue(st) {
 			continue
 		}
 
-		settled = nil
+		idle = nil
 		l.runEach(ctx, func(ctx context.Context) {
 			if l.pollAccess(ctx) {
-				settled = st
+				idle = st
 			}
 		})
 	}
@@ -170,7 +170,7 @@ func (l *Leader) selectOutdatedReports(st *state.State, needsReports bool, now t
 // pollAccess asks the nodes which revoked credentials may still work, and commits the revocations that
 // they confirm. It asks only the nodes whose next query is due. It returns true if no open question is
 // due within maxAccessPause. Unresponsive nodes are skipped; the reconciler notices when they are back.
-func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
+func (l *Leader) pollAccess(ctx context.Context) (idle bool) {
 	// Do not poll while a revocation job runs, since the job queries the nodes itself. A node that was
 	// also polled would test the revoked keys against its sshd twice.
 	if isRevoking(l.cfg.Raft.State(), l.now(), revocationPause) {
@@ -183,7 +183,7 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	l.access.notePoll(in.Now, needsReports)
 	outdated := l.selectOutdatedReports(in.State, needsReports, in.Now)
 
-	settled = true
+	idle = true
 	due := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {
 		q, unsettled := open[id]
@@ -193,9 +193,9 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 		pause := min(a.pause, maxAccessPause)
 		if q.IsRetry && !hasOtherQuestions {
 			pause = a.pause
-			settled = settled && (pause > maxAccessPause || !heard.Answers)
+			idle = idle && (pause > maxAccessPause || !heard.Answers)
 		} else if unsettled {
-			settled = false
+			idle = false
 		}
 
 		waited := in.Now.Sub(a.asked).Abs()
@@ -208,12 +208,12 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 		}
 	}
 
-	if len(due) > 0 || settled {
+	if len(due) > 0 || idle {
 		l.askNodes(ctx, in, due)
 		l.storeConfirmations(ctx)
 	}
 	l.revokeNarrowed(ctx, in)
-	return settled
+	return idle
 }
 
 // isRevoking reports whether a job that revokes access is active, and was started (or else submitted)

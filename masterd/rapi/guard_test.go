@@ -136,13 +136,13 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 	}
 }
 
-// checkedOffice is a backend whose CheckIsMaster returns err.
-type checkedOffice struct {
+// masterCheck is a backend whose CheckIsMaster returns err.
+type masterCheck struct {
 	Backend
 	err error
 }
 
-func (b checkedOffice) CheckIsMaster(context.Context) error { return b.err }
+func (b masterCheck) CheckIsMaster(context.Context) error { return b.err }
 
 func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 	refusal := errors.New("refused")
@@ -159,7 +159,7 @@ func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 		"a write with a wrong clock": {http.MethodPost, wrongClock, wrongClock},
 		"a read with a wrong clock":  {http.MethodGet, wrongClock, &stall.ClockError{Readings: wrongClock.Readings}},
 	} {
-		a := &api{b: checkedOffice{newGuardedWrite(state.New()), c.answer}}
+		a := &api{b: masterCheck{newGuardedWrite(state.New()), c.answer}}
 
 		_, err := a.checkMaster(httptest.NewRequest(c.method, "/", nil), ops.Info{})
 		if !reflect.DeepEqual(err, c.want) {

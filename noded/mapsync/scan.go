@@ -25,20 +25,20 @@ const (
 func (f *Feed) Scan(ctx context.Context) []rpc.RecoverNode {
 	asked := map[cluster.NodeID]rpc.RecoverNode{}
 	for range scanRounds {
-		var turn []candmap.RosterNode
+		var unasked []candmap.RosterNode
 		if r := f.cfg.Keeper.View().Roster; r != nil {
 			for _, n := range r.Nodes() {
 				if _, done := asked[n.UUID]; !done && n.UUID != f.cfg.Self {
-					turn = append(turn, n)
+					unasked = append(unasked, n)
 				}
 			}
 		}
-		if len(turn) == 0 {
+		if len(unasked) == 0 {
 			break
 		}
 
-		for i, a := range f.askEach(ctx, turn) {
-			asked[turn[i].UUID] = a
+		for i, a := range f.askEach(ctx, unasked) {
+			asked[unasked[i].UUID] = a
 		}
 	}
 

@@ -156,12 +156,12 @@ func (c *caRotation) listDelaying() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// listUnsettled returns the nodes to query again, because their services' progress may have changed.
+// listNodesToAsk returns the nodes to query again, because their services' progress may have changed.
 //
 // A rotation waits only a limited time for a demoted node. After that time, the node is queried only if
 // the phase has to wait for the administrator anyway. The node may still catch up, and the next step
 // should then not report it as skipped.
-func (c *caRotation) listUnsettled() (nodes []cluster.NodeID) {
+func (c *caRotation) listNodesToAsk() (nodes []cluster.NodeID) {
 	for _, s := range c.givenUp {
 		if c.needsStep() && !c.in.Answers[s.node.UUID].Silent {
 			nodes = append(nodes, s.node.UUID)

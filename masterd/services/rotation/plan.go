@@ -18,7 +18,7 @@ func MakePlan(in Input) Plan {
 	p := Plan{Rotations: []grants.Rotation{}}
 	for _, c := range courses {
 		p.Rotations = append(p.Rotations, c.describe(len(courses) == 1))
-		p.Ask = append(p.Ask, c.listUnsettled()...)
+		p.Ask = append(p.Ask, c.listNodesToAsk()...)
 		p.Delaying = append(p.Delaying, c.listDelaying()...)
 		p.Pending = p.Pending || c.hasOpen(pending, queued) || c.canPrepare()
 		p.Failed = p.Failed || c.hasOpen(failed)
