@@ -2,7 +2,7 @@
 //
 // An adoption stores what it found on the nodes (ganeti.Record), but not its progress. Each run takes a
 // snapshot of both clusters, and derives the steps that are still needed, so any run can
-// finish an interrupted one. A pass is one snapshot followed by those steps.
+// finish an interrupted one. In one pass, the command takes a snapshot and carries out those steps.
 //
 // Ganeti's own SSH keys keep working until every login that Ganeti needs has been tested with Rolekey's
 // keys alone. The code calls this test the proof. Package ganeti defines further terms.

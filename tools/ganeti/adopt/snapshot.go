@@ -21,8 +21,8 @@ const (
 	stateRemoved      = "removed"
 )
 
-// snapshot is a snapshot of the Ganeti cluster and the Rolekey cluster. All checks and the adoption plan
-// are derived from it.
+// snapshot holds what the command has read from the Ganeti cluster and the Rolekey cluster. All checks and
+// the adoption plan are derived from it.
 type snapshot struct {
 	want     Options
 	self     cluster.Name

@@ -26,7 +26,7 @@ const (
 	syncCommand   = "rolekey ganeti sync"
 )
 
-// Snapshot is a snapshot of the Ganeti and Rolekey clusters. It is the input of Compare.
+// Snapshot holds what was read from the Ganeti and Rolekey clusters. It is the input of Compare.
 type Snapshot struct {
 	Config      ganeti.Config // the configuration read from Ganeti's master
 	View        rolesync.View
