@@ -171,6 +171,9 @@ func (o *operator) applyRemedy(ctx context.Context, e judge.Entry) {
 		o.closeConnections(func(h heldConnection) bool { return h.node.Short() == e.Node })
 	case e.Reason == "unmanaged-line":
 		o.deleteLines(e)
+	case e.Reason == "old-lock":
+		// mendAll misses a masterd that was still starting, and had not yet found itself locked.
+		o.unlockNode(ctx, slices.IndexFunc(o.world.Nodes(), func(n Node) bool { return n.Short() == e.Node }))
 	}
 }
 
