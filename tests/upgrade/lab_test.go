@@ -111,14 +111,14 @@ func (c *lab) bringUp(more ...string) {
 	})
 }
 
-// run runs devcluster.
-func (c *lab) run(args ...string) (string, error) { return c.runWith("", args...) }
+// run runs the release's devcluster.
+func (c *lab) run(args ...string) (string, error) { return c.runWith(c.oldBin, "", args...) }
 
-// runWith runs devcluster with a standard input.
-func (c *lab) runWith(input string, args ...string) (string, error) {
+// runWith runs the devcluster in the folder bin with a standard input.
+func (c *lab) runWith(bin, input string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(c.oldBin, "devcluster"), args...)
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "devcluster"), args...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -163,10 +163,11 @@ func (c *lab) root(node string) string {
 // on runs a command on a node.
 func (c *lab) on(node string, args ...string) (string, error) { return c.pipe("", node, args...) }
 
-// pipe runs a command on a node, with a standard input.
+// pipe runs a command on a node, with a standard input. It uses the devcluster of this checkout. Those of
+// releases up to 0.9.0 end their request with a line break, which can reach the command as signal 10.
 func (c *lab) pipe(input, node string, args ...string) (string, error) {
 	cmd := append([]string{"exec", "--dir", c.dir, node, "--"}, args...)
-	out, err := c.runWith(input, cmd...)
+	out, err := c.runWith(c.newBin, input, cmd...)
 	if err != nil {
 		return out, fmt.Errorf("on %s: %s: %w: %s", node, strings.Join(args, " "), err, strings.TrimSpace(out))
 	}
