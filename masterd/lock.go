@@ -92,7 +92,7 @@ func (m *candidate) serveLock(ctx context.Context, q *rpc.Request) (any, error) 
 }
 
 // awaitLock waits until this node's state has the autolock settings of r.Generation or later, and then
-// applies them to the keyring.
+// applies them to the keyring. It does not wait while the disk keeps the state from catching up.
 func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockReply, error) {
 	for {
 		changed := m.node.Watch()
@@ -106,6 +106,9 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 			return reply, err
 		}
 
+		if problem := m.node.Disk(); problem != "" {
+			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable, "this candidate cannot store raft's log: %s", problem)
+		}
 		if awaitChange(ctx, changed) != nil {
 			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable,
 				"this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")

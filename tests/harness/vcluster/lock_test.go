@@ -10,7 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"rolekey/cluster"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tests/harness/suite"
@@ -143,6 +147,36 @@ func TestOneKeyStartsEverything(t *testing.T) {
 		c.Master() // a locked minority stops nothing
 		c.must(candidates[2].Unlock(alice))
 		c.Settle()
+	})
+}
+
+// TestG11FullDiskDoesNotDelayNewLockKey: a candidate that cannot store raft's log does not hear of a revoked
+// recipient key. The job names the candidate and the cause, and does not wait a minute for it.
+func TestG11FullDiskDoesNotDelayNewLockKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		replaceUnlockKey := func() *state.Job {
+			key, err := age.GenerateX25519Identity()
+			c.must(err)
+			return c.Must(Change{ID: opcode.ClusterLock, UnlockKey: key.Recipient().String()})
+		}
+		replaceUnlockKey()
+		c.Lock(true)
+		c.Await(Limit, c.following)
+
+		n := c.other()
+		free := n.Full()
+		defer free()
+		began := c.Now()
+		j := replaceUnlockKey()
+
+		if took := c.Now() - began; took > 10*time.Second {
+			t.Errorf("the job took %v, want at most 10 s", took)
+		}
+		want := string(n.Name) + ": has not encrypted its data with new keys yet"
+		if log := fmt.Sprint(j.Log); !strings.Contains(log, want) || !strings.Contains(log, "no space left on device") {
+			t.Errorf("the job's log is %s, want %q and the error of the disk", log, want)
+		}
 	})
 }
 

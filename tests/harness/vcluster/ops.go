@@ -125,7 +125,8 @@ type Change struct {
 	NewCA      bool `json:"new_cluster_certificate,omitempty"`
 	NewSSH     bool `json:"new_ssh_keys,omitempty"`
 
-	On *bool `json:"on,omitempty"` // whether disks are locked
+	On        *bool  `json:"on,omitempty"`     // whether disks are locked
+	UnlockKey string `json:"shared,omitempty"` // the public half of a new unlock key
 }
 
 // Candidate returns the change that promotes or demotes a node. With a demotion, other nodes
