@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/noded/logins"
+	"rolekey/noded/sshd"
 	"rolekey/noded/system"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -32,6 +33,7 @@ func (m *member) newSessions() *logins.Sessions {
 		FindOwner:   m.findOwner,
 		KeyLogins:   m.file(keyLoginsFile),
 		Origin:      func() time.Time { return m.keeper.Lease().Origin() },
+		Granted:     m.listGrantedKeys,
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -53,6 +55,15 @@ func (m *member) newSessions() *logins.Sessions {
 		sessions.UseProcesses(m.cfg.Processes)
 	}
 	return sessions
+}
+
+// listGrantedKeys returns the keys that the map in force allows to log in to this node.
+func (m *member) listGrantedKeys() logins.Access {
+	v := m.view()
+	if !sshd.Managed(v) {
+		return logins.Access{}
+	}
+	return logins.Access{Ours: sshd.Authorized(v.Map.Map), People: m.ssh.People(v, m.trust())}
 }
 
 // refreshSSHD discovers the running sshd instances and reads the settings of those whose configuration

@@ -155,9 +155,9 @@ type MapAck struct {
 	Readiness readiness.Node `json:"readiness,omitzero"`
 
 	// AccessRevision increases when the node's AccessReport may have changed: after a change of sshd's
-	// configuration or of the keys that Rolekey did not write, and after an SSH login. It restarts with each
-	// Instance. It is zero if the node cannot tell, or runs a release before 0.10.0. It is sent only to
-	// candidates.
+	// configuration or of the keys that Rolekey did not write, and after an SSH login that the map does not
+	// allow. Other logins increase it with the next map. It restarts with each Instance. It is zero if the
+	// node cannot tell, or runs a release before 0.10.0. It is sent only to candidates.
 	AccessRevision uint64 `json:"access_revision,omitempty"`
 
 	// Instance identifies this noded process, with the time since it started or joined. If this node is

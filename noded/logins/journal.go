@@ -230,12 +230,7 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 	}
 }
 
-// CountLogins returns the number of SSH logins, to any account, that the journal has reported since noded
-// started.
-func (s *Sessions) CountLogins() uint64 { return s.loginCount.Load() }
-
 func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
-	s.loginCount.Add(1)
 	s.logged.addEntry(e)
 	s.logged.noteProgress(e.Monotonic)
 
@@ -246,6 +241,7 @@ func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
 	}
 	isManaged := d.isNamed(e.Account)
 	s.keyLogins.Add(e, isManaged)
+	s.counter.addLogin(err == nil && s.isGranted(e, d))
 	if err == nil && !isManaged {
 		return
 	}

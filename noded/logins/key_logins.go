@@ -48,6 +48,7 @@ func (s *Sessions) NoteEnforced(version cluster.Version) {
 	if s.keyLogins != nil {
 		s.keyLogins.NoteEnforced(version)
 	}
+	s.counter.addDeferred()
 }
 
 // noteOpenLogins records which of the open logins may have raced with the revocation r.

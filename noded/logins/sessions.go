@@ -52,6 +52,7 @@ type Config struct {
 	Audit  *audit.Log
 
 	// The following fields are optional.
+	Granted   func() Access                  // like Admits, but reads no file and omits Access.Foreign
 	FindOwner func(fingerprint string) Owner // looks up a key's present or last owner
 	Record    string                         // path of the file that stores what is known about open logins
 	Journal   Journal
@@ -112,7 +113,7 @@ type Sessions struct {
 	logged      loginTable
 	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
 	quotas      loginQuotas
-	loginCount  atomic.Uint64 // see CountLogins
+	counter     loginCounter
 	backlog     chan struct{} // closed by backlogRead
 	backlogRead func()        // ends the wait for the initial journal query; see awaitBacklog
 
