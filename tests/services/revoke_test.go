@@ -132,8 +132,11 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	w.grants(lasting(30) + "[grant.token]\nto = [\"tag:app\"]\nsecret = \"token\"\n")
 	for _, options := range []string{"--dry-run", "--dry-run --json", ""} {
 		said := w.sh(master, "gnt-node remove "+client+" "+options+" 2>&1")
-		if !strings.Contains(said, "knows the secret token;") || (options == "" && strings.Count(said, "secret") != 1) {
-			t.Errorf("gnt-node remove %s: got %q, want one line about the secret", options, said)
+
+		// The real removal mentions the secret twice: in its summary, and in one warning with the advice.
+		hasSummary := strings.Contains(said, "it knows the secret token\n")
+		if !strings.Contains(said, "knows the secret token;") || (options == "" && (!hasSummary || strings.Count(said, "secret") != 2)) {
+			t.Errorf("gnt-node remove %s: got %q, want one warning about the secret", options, said)
 		}
 	}
 	w.grants(lasting(30))
