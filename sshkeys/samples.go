@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -68,7 +69,7 @@ func (c Config) listUserHosts(user string) (hostLists []string) {
 func (c Config) askAboutLogins(scope Scope, hostLists []string, ask func(Login) (Config, error)) (samples []Sample, err error) {
 	choose := sync.OnceValues(func() ([]Login, error) { return c.chooseLogins(scope, hostLists) })
 	if c.from.chosen != nil {
-		cached, _ := c.from.chosen.LoadOrStore(fmt.Sprintf("%v %v %q", scope.From, scope.Endpoints, hostLists), choose)
+		cached, _ := c.from.chosen.LoadOrStore(makeChoiceKey(scope, hostLists), choose)
 		choose = cached.(func() ([]Login, error))
 	}
 
@@ -82,6 +83,22 @@ func (c Config) askAboutLogins(scope Scope, hostLists []string, ask func(Login) 
 		samples = append(samples, Sample{l, answer})
 	}
 	return samples, notCovered
+}
+
+// makeChoiceKey identifies the arguments of chooseLogins. It avoids package fmt, because a search calls it
+// for every account of the machine.
+func makeChoiceKey(scope Scope, hostLists []string) string {
+	var key []byte
+	for _, network := range scope.From {
+		key = append(network.AppendTo(key), ' ')
+	}
+	for _, end := range scope.Endpoints {
+		key = append(end.AppendTo(key), ';')
+	}
+	for _, hosts := range hostLists {
+		key = strconv.AppendQuote(key, hosts)
+	}
+	return string(key)
 }
 
 // chooseLogins returns a login, without its user, for each case that the Match lines and the given host
