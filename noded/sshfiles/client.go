@@ -93,7 +93,7 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		return f.removeClient(set, v.Map.Cluster)
 	}
 
-	from, fromErr := f.clientFacts(set, v)
+	from, fromErr := f.clientFacts(set, v, check)
 	if !from.equals(f.client.from) {
 		f.client.since = time.Now()
 	} else if !check && fromErr == nil {
@@ -114,12 +114,16 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 	return err
 }
 
-func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, error) {
+// clientFacts collects what the ssh client's files depend on. Unless check is true, it assumes that the site's
+// ssh_config has not changed since the files were last written.
+func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View, check bool) (clientFacts, error) {
 	c := sshkeys.ClientConfig{LocalUser: set.Account.Name, User: set.Account.Name, KnownHosts: set.KnownHosts.Path}
 
 	// ssh uses only the first GlobalKnownHostsFile line. The drop-in's would hide the site's files, with
 	// their @revoked and @cert-authority lines.
-	if !sshkeys.SetsGlobalKnownHosts(f.cfg.Paths.In("/etc/ssh/ssh_config"), f.cfg.Paths.SSHDropIn()) {
+	if last := f.client.from; last != nil && !check {
+		c.RosterHosts = last.config.RosterHosts
+	} else if !sshkeys.SetsGlobalKnownHosts(f.cfg.Paths.In("/etc/ssh/ssh_config"), f.cfg.Paths.SSHDropIn()) {
 		c.RosterHosts = f.cfg.Paths.RosterHosts()
 	}
 

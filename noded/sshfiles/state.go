@@ -163,7 +163,7 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 		return out
 	}
 
-	from, err := f.clientFacts(set, v)
+	from, err := f.clientFacts(set, v, true)
 	if err != nil {
 		return nil
 	}
