@@ -55,7 +55,7 @@ type enforced struct {
 func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
 	// and put back before the next beacon, would not count as a change.
-	defer task.Poke(m.keyHealth.wanted)
+	defer task.Poke(m.keyHealth.reported)
 	return m.reportAccess(ctx, rpc.ParseAccessQuery(q.HTTP.URL.Query()), nil), nil
 }
 
@@ -67,7 +67,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 	}
 	req.Sort()
 
-	defer task.Poke(m.keyHealth.wanted) // as in serveAccess
+	defer task.Poke(m.keyHealth.reported) // as in serveAccess
 	query := rpc.AccessQuery{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), rpc.MaxAccessQueryKeys)], IsProof: req.IsProof}
 	return m.reportAccess(ctx, query, &req.SoughtKeys), nil
 }

@@ -28,16 +28,17 @@ const (
 // keyHealth caches whether noded can write root's authorized keys files. The files are probed on demand
 // in a separate goroutine, so that a hung disk does not block the caller.
 type keyHealth struct {
-	wanted  chan struct{}
-	probed  task.Bell
-	problem atomic.Pointer[string]
-	changes keyChanges
+	wanted   chan struct{} // asks for all probes
+	reported chan struct{} // asks only for probeRootKeys, after an access report
+	probed   task.Bell
+	problem  atomic.Pointer[string]
+	changes  keyChanges
 
 	emergencyKeys atomic.Pointer[readiness.Node] // only the fields about emergency keys are set
 	account       atomic.Pointer[string]         // name of the account that people log in to; nil if unknown
 }
 
-// answerKeyProbes probes the key files for each signal on m.keyHealth.wanted.
+// answerKeyProbes probes the key files for each signal on a channel of m.keyHealth.
 func (m *member) answerKeyProbes(ctx context.Context) error {
 	m.probeEmergencyKey(ctx)
 	m.probeRootKeys(ctx)
@@ -45,6 +46,9 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 	for {
 		select {
 		case <-m.keyHealth.wanted:
+		case <-m.keyHealth.reported:
+			m.probeRootKeys(ctx)
+			continue
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

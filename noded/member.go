@@ -119,6 +119,7 @@ func (m *member) prepare() {
 
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
 	m.keyHealth.wanted = make(chan struct{}, 1)
+	m.keyHealth.reported = make(chan struct{}, 1)
 	m.logged.listed = make(chan struct{}, 1)
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
