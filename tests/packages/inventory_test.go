@@ -152,7 +152,10 @@ func (s site) useRevokedKey(arguments string) {
 	s.t.Helper()
 	s.want(0, passTolerance+" && accepts "+arguments)
 	s.awaitCount(1)
-	s.want(0, "dismiss", "used-after-revocation")
+
+	// The list may have other entries that can be dismissed.
+	const findDismissal = `gnt-cluster remaining | sed -n '/after its revocation/,$p' | grep -m1 -o 'gnt-cluster remaining dismiss.*'`
+	s.want(0, "$("+findDismissal+")", "used-after-revocation")
 }
 
 // useKeyCommand: root's word about a source holds until the setting changes, and never against sshd's.
