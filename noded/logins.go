@@ -33,7 +33,7 @@ func (m *member) newSessions() *logins.Sessions {
 		FindOwner:   m.findOwner,
 		KeyLogins:   m.file(keyLoginsFile),
 		Origin:      func() time.Time { return m.keeper.Lease().Origin() },
-		Granted:     m.listGrantedKeys,
+		Allowed:     m.listAllowedKeys,
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -57,8 +57,8 @@ func (m *member) newSessions() *logins.Sessions {
 	return sessions
 }
 
-// listGrantedKeys returns the keys that the map in force allows to log in to this node.
-func (m *member) listGrantedKeys() logins.Access {
+// listAllowedKeys returns the keys that the map in force allows to log in to this node.
+func (m *member) listAllowedKeys() logins.Access {
 	v := m.view()
 	if !sshd.Managed(v) {
 		return logins.Access{}

@@ -241,7 +241,7 @@ func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
 	}
 	isManaged := d.isNamed(e.Account)
 	s.keyLogins.Add(e, isManaged)
-	s.counter.addLogin(err == nil && s.isGranted(e, d))
+	s.counter.addLogin(err == nil && s.isAllowed(e, d))
 	if err == nil && !isManaged {
 		return
 	}

@@ -23,11 +23,11 @@ func TestLoginsToAllAccountsAreCounted(t *testing.T) {
 	}
 }
 
-// TestGrantedLoginsAreCountedWithNextMap: daily work must not make the master request reports, and every
+// TestAllowedLoginsAreCountedWithNextMap: daily work must not make the master request reports, and every
 // other login must do so at once.
-func TestGrantedLoginsAreCountedWithNextMap(t *testing.T) {
+func TestAllowedLoginsAreCountedWithNextMap(t *testing.T) {
 	o := newOffice(t, "ExposeAuthInfo yes")
-	granted := Access{
+	allowed := Access{
 		People: o.people("alice"),
 		Ours:   []sshkeys.Authorized{{Keys: []cluster.SSHKey{o.Public("bob")}, From: prefixes(otherAddr)}},
 	}
@@ -56,7 +56,7 @@ func TestGrantedLoginsAreCountedWithNextMap(t *testing.T) {
 		{name: "a certificate", login: withCertificate, want: 1},
 		{name: "the last of several keys", login: alice, severalMethods: true, want: 1},
 	} {
-		o.s.cfg.Granted = func() Access { return granted }
+		o.s.cfg.Allowed = func() Access { return allowed }
 		o.s.cfg.SSHD = func(context.Context) (SSHD, error) {
 			return SSHD{Account: o.Account, SeveralMethods: c.severalMethods}, nil
 		}

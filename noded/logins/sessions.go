@@ -52,7 +52,7 @@ type Config struct {
 	Audit  *audit.Log
 
 	// The following fields are optional.
-	Granted   func() Access                  // like Admits, but reads no file and omits Access.Foreign
+	Allowed   func() Access                  // like Admits, but reads no file and omits Access.Foreign
 	FindOwner func(fingerprint string) Owner // looks up a key's present or last owner
 	Record    string                         // path of the file that stores what is known about open logins
 	Journal   Journal

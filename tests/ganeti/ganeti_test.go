@@ -7,7 +7,7 @@ import (
 	"rolekey/tests/harness/suite"
 )
 
-// TestAdoptDemoteRelease is the part that CI runs.
+// TestAdoptDemoteRelease is the shortest path from an adoption to the release.
 func TestAdoptDemoteRelease(t *testing.T) {
 	suite.Require(t, suite.Systems)
 	runSteps(t, machines.Debian12, 0,
