@@ -1,11 +1,15 @@
 package ganeti
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/internal/report/remaining"
 	"rolekey/tests/harness/machines"
 	"rolekey/tests/harness/scenario"
+	"rolekey/tests/harness/waittest"
 )
 
 const (
@@ -58,6 +62,44 @@ func (w *world) takeAccess(t *testing.T, from, on *machines.Machine) access {
 	scenario.OpenSession(t, from, "held", onlyKey+"copy "+on.Name)
 	on.Await(t, "! { "+sessionGone+"; }")
 	return access{w, from, on}
+}
+
+// useOn logs in with the revoked key on nodes that still accept it. It first lets the time after a
+// revocation pass in which a login need not count as a use.
+func (a access) useOn(t *testing.T, nodes ...*machines.Machine) {
+	t.Helper()
+	Must(t, a.from, "sleep 2")
+	for _, m := range nodes {
+		wantLogin(t, a.from, "copy", m)
+	}
+}
+
+// dismissUseOn waits until the master lists the logins of useOn, and dismisses them. The nodes must be
+// in the order of their names.
+func (a access) dismissUseOn(t *testing.T, nodes ...*machines.Machine) {
+	t.Helper()
+	master := a.w.findRolekeyMaster(t)
+	var want []string
+	for _, m := range nodes {
+		want = append(want, FullName(a.from)+" on "+FullName(m))
+	}
+
+	var uses remaining.List
+	waittest.Wait{Limit: limit}.Until(t, "the uses of the revoked key", func() error {
+		uses = slices.DeleteFunc(readRemaining(t, master), func(e remaining.Entry) bool { return e.Reason != remaining.UsedAfterRevocation })
+		var got []string
+		for _, e := range uses {
+			got = append(got, e.Holder.Name+" on "+string(e.Node))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+
+	for _, e := range uses {
+		Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
+	}
 }
 
 // wantGone waits for nothing but the end of the session's client.

@@ -29,8 +29,7 @@ func (w *world) demoteBesideAnotherCommand(t *testing.T) {
 	Must(t, w.master, ": >/run/hook-gate")
 	w.wantOutput(t, 0, "gnt-job watch "+regexp.MustCompile(`\d+`).FindString(submitted),
 		"node4.example.com is not yet in force on node2.example.com", "authorized_keys2", "rolekey cluster secret set")
-	wantLogin(t, w.Node(4), "copy", late)
-	wantLogin(t, w.Node(4), "copy", w.Node(3))
+	held.useOn(t, late, w.Node(3))
 
 	Must(t, w.master, "rm /run/hook-gate /run/hook-waits "+hook)
 	Must(t, w.Node(3), "rm .ssh/authorized_keys2")
@@ -38,6 +37,7 @@ func (w *world) demoteBesideAnotherCommand(t *testing.T) {
 	w.startTimer(t)
 	held.awaitGoneOn(t, w.nodes)
 	held.wantGone(t)
+	held.dismissUseOn(t, late, w.Node(3))
 	w.wantAgreement(t, firstThree, 0)
 	w.wantSilence(t, "gnt-node modify -C no node4")
 }

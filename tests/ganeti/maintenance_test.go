@@ -80,11 +80,12 @@ func (w *world) demoteWithNodeDown(t *testing.T) {
 	w.runWithTimerFirst(t, func() {
 		w.wantOutput(t, 0, "gnt-node modify --drained=yes --auto-promote node3", "node3.example.com is not yet in force on node4.example.com")
 	})
-	wantLogin(t, w.Node(3), "copy", late)
+	held.useOn(t, late)
 	w.wantOutput(t, 3, listRemaining, "node3.example.com", "node4.example.com")
 	w.wantStatuses(t, 1, 3, oneVoter, "node4.example.com")
 
 	Must(t, late, startRolekey)
+	held.dismissUseOn(t, late)
 	w.finishDrain(t, held)
 }
 

@@ -97,15 +97,20 @@ func (w *world) verifyRolekey(t *testing.T) {
 // dismissTrustedMachines does what root does after the demotion of a trusted machine.
 func dismissTrustedMachines(t *testing.T, master *machines.Machine) {
 	t.Helper()
-	var list struct{ Remaining remaining.List }
-	if err := json.Unmarshal([]byte(Run(t, master, "rolekey cluster remaining --json").Stdout), &list); err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range list.Remaining {
+	for _, e := range readRemaining(t, master) {
 		if e.Reason == remaining.KnownSecret || e.Reason == remaining.MachineKey || e.IsNotice {
 			Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
 		}
 	}
+}
+
+func readRemaining(t *testing.T, master *machines.Machine) remaining.List {
+	t.Helper()
+	var list struct{ Remaining remaining.List }
+	if err := json.Unmarshal([]byte(Run(t, master, "rolekey cluster remaining --json").Stdout), &list); err != nil {
+		t.Fatal(err)
+	}
+	return list.Remaining
 }
 
 func (w *world) findRolekeyMaster(t *testing.T) *machines.Machine {
