@@ -39,8 +39,9 @@ Install this release when the master shows feature level $min_level:
   rolekey cluster info
 The installation also proceeds while both daemons are stopped. Unless the cluster is at level $min_level,
 that is safe only as upgrade.rst describes it, with the daemons of all nodes stopped:
-  systemctl stop rolekey-masterd rolekey-noded
 END
+	# In the text above, lintian would take this line for a call of systemctl.
+	echo "  systemctl stop rolekey-masterd rolekey-noded" >&2
 	exit 1
 }
 
