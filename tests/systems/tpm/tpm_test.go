@@ -21,7 +21,7 @@ const (
 	// pipe is what release 0.2.0 documented. It seals an empty text if the identity is wrong.
 	pipe = "gnt-cluster unlock --sealed alice | age -d -i %s.key | systemd-creds encrypt --with-key=tpm2 --name=rolekey-lock - " + credential
 	// current succeeds if the credential has the lock key and no other. It loads the credential as
-	// the unit of release 0.2.0 does, which a rollback brings back.
+	// the unit of release 0.2.0 does.
 	current = `test "$(systemd-run -qP --wait -p LoadCredentialEncrypted=rolekey-lock sh -c 'cat $CREDENTIALS_DIRECTORY/rolekey-lock')" = "$(gnt-cluster unlock --sealed alice | age -d -i alice.key)"`
 )
 
