@@ -29,6 +29,7 @@ func TestSELinux(t *testing.T) {
 	for _, debian := range []int{12, 13} {
 		t.Run(fmt.Sprint("Debian", debian), func(t *testing.T) {
 			n := startNode(t, qemu.Options{Debian: debian, SELinux: true, Packages: []string{"postgresql"}})
+			t.Run("audited login", n.testAuditedLogin)
 			t.Run("new SSH files", n.testNewSSHFiles)
 			t.Run("wrong SSH label", n.testWrongSSHLabel)
 			t.Run("grant", n.testGrant)
@@ -41,6 +42,12 @@ func TestSELinux(t *testing.T) {
 			t.Run("make install", n.testMakeInstall)
 		})
 	}
+}
+
+// noded learns of a login from the journal. It must have started while SELinux enforced its policy.
+func (n node) testAuditedLogin(t *testing.T) {
+	n.Await(t, loginAsAlice+" sleep 1 && gnt-cluster audit --event ssh_login | grep ' alice  *logged in'")
+	n.Must(t, "! journalctl -u rolekey-noded | grep -F 'journalctl: exit status'")
 }
 
 func (n node) testNewSSHFiles(t *testing.T) {
