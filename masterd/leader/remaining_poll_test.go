@@ -3,11 +3,13 @@ package leader
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/access"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -47,6 +49,56 @@ func TestPollWaitsForRevocation(t *testing.T) {
 			time.Sleep(revocationPause - slowLimit)
 			if !hasAsked() {
 				t.Errorf("%s: the node was not asked after %s", op, revocationPause)
+			}
+		})
+	}
+}
+
+// failingReports fails each request for a report while err is set.
+type failingReports struct {
+	countedReports
+	err error
+}
+
+func (f *failingReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ rpc.AccessQuery) (rpc.AccessReport, error) {
+	if f.err != nil {
+		return rpc.AccessReport{}, f.err
+	}
+	return f.FetchAccess(ctx, node)
+}
+
+// TestFailedReportIsRetriedAtOnce: however many requests have succeeded before, the first retry of a
+// failed one is pending work, and follows after the shortest pause.
+func TestFailedReportIsRetriedAtOnce(t *testing.T) {
+	for successes := 1; successes <= 10; successes++ {
+		synctest.Test(t, func(t *testing.T) {
+			lab := labOf(t, 1, 120)
+			lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
+			lab.Do(state.KindAdmin, state.AdminChange{Name: "bob", Set: &state.Admin{Name: "bob", SSH: []cluster.SSHKey{statetest.SSHKey(1, "bob")}}})
+			lab.Do(state.KindAdmin, state.AdminChange{Name: "bob"})
+
+			l, n := newReign(t, lab).l, lab.S.Node(statetest.ID(2))
+			reports := &failingReports{countedReports: countedReports{version: lab.S.Head().Version}}
+			l.cfg.Nodes = reports
+			l.push.contacts.noteAnswer(n.UUID, rpc.MapAck{Enforced: true, Durable: true, Version: reports.version}, l.now(), 0)
+			ask := func() {
+				l.askNodes(t.Context(), l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true, Search: rpc.AccessQuery{Again: true}}})
+			}
+
+			for range successes {
+				ask()
+			}
+			reports.err = errors.New("connection refused")
+			ask()
+			reports.err = nil
+			if work := l.listAccessWork(); len(work) != 1 {
+				t.Errorf("after %d reports and a failure: got the pending work %v, want the retry", successes, work)
+			}
+
+			time.Sleep(minAccessPause)
+			l.pollAccess(t.Context())
+			if l.observeAccess().Nodes[n.UUID].MissedReport {
+				t.Errorf("after %d reports and a failure: no new report after %s", successes, minAccessPause)
 			}
 		})
 	}
