@@ -103,3 +103,38 @@ func TestFailedReportIsRetriedAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// slowReports answers each request for a report after the caller has stopped waiting.
+type slowReports struct{ countedReports }
+
+func (s *slowReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ rpc.AccessQuery) (rpc.AccessReport, error) {
+	time.Sleep(2 * accessTimeout)
+	return s.FetchAccess(ctx, node)
+}
+
+// TestLateReportKeepsPause: the pause between the requests to a slow node grows, although each of its
+// reports is missing when the master stops waiting.
+func TestLateReportKeepsPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := labOf(t, 1, 120)
+		l, n := newReign(t, lab).l, lab.S.Node(statetest.ID(2))
+		reports := &slowReports{countedReports{version: lab.S.Head().Version}}
+		l.cfg.Nodes = reports
+		l.push.contacts.noteAnswer(n.UUID, rpc.MapAck{Enforced: true, Durable: true, Version: reports.version}, l.now(), 0)
+
+		var previous time.Duration
+		for request := 1; request <= 5; request++ {
+			l.askNodes(t.Context(), l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true, Search: rpc.AccessQuery{Again: true}}})
+			if l.access.getAnswers(n).stored == request {
+				t.Fatalf("report %d was not late", request)
+			}
+
+			time.Sleep(2 * accessTimeout)
+			a := l.access.getAnswers(n)
+			if a.stored != request || a.pause <= previous {
+				t.Errorf("request %d: got report %d and the pause %s, want its report and more than %s", request, a.stored, a.pause, previous)
+			}
+			previous = a.pause
+		}
+	})
+}

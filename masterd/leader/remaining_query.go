@@ -89,8 +89,9 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	defer l.access.updateAnswers(n, func(a *accessAnswers) {
 		a.busy--
 		if q.Report {
-			// Successful requests lengthen the pause too, so restart it after a failure. A report that is
-			// only late keeps a short pause, or the master would ask a slow node continuously.
+			// Successful requests lengthen the pause too, so restart it after a failure. If the request is
+			// still running, its report is only late. That restarts only a pause above maxAccessPause, or
+			// the master would ask a slow node continuously.
 			isFirstMiss := a.ended <= a.stored && a.stored < number
 			hasFailed := a.busy == 0
 			if isFirstMiss && (hasFailed || a.pause > maxAccessPause) {
