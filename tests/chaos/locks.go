@@ -20,6 +20,12 @@ import (
 	"rolekey/tests/harness/lab"
 )
 
+// hasLockKey reports whether the keyring on the disk of a node is encrypted with a lock key.
+func hasLockKey(node lab.Node) bool {
+	_, locked, err := seal.LockID(paths.Layout{Root: node.Root}.Keyring())
+	return err == nil && locked
+}
+
 // opensDisk reports whether a recipient key decrypts a file on the disk of a node to the lock key of
 // its keyring. It needs no daemon, like somebody who has the disk.
 func opensDisk(node lab.Node, recipient age.Identity) bool {
@@ -60,7 +66,8 @@ func decrypt(armored []byte, id age.Identity) (string, error) {
 	return string(text), err
 }
 
-// unlock does the same as gnt-cluster unlock. It fails on a node that is not locked.
+// unlock does the same as gnt-cluster unlock. It succeeds on a candidate that is already unlocked, and
+// fails on a node without a lock key.
 func unlock(ctx context.Context, n Node, name string, id age.Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()

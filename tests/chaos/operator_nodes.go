@@ -177,7 +177,7 @@ func (o *operator) endFault(node int) {
 	delete(o.broken, node)
 }
 
-// mendNode brings a node back, and waits until it follows the master.
+// mendNode brings a node back, and waits until it is unlocked and follows the master.
 func (o *operator) mendNode(ctx context.Context, node int) error {
 	if node < 0 {
 		return errLeftOut
@@ -187,8 +187,7 @@ func (o *operator) mendNode(ctx context.Context, node int) error {
 		return err
 	}
 	return o.within(patience, func() error {
-		o.unlockNode(ctx, node)
-		return o.checkFollows(ctx, node)
+		return errors.Join(o.unlockNode(ctx, node), o.checkFollows(ctx, node))
 	})
 }
 
@@ -201,9 +200,16 @@ func (o *operator) setOnline(ctx context.Context, node int) error {
 	return err
 }
 
-// unlockNode unlocks a node if it is locked.
-func (o *operator) unlockNode(ctx context.Context, node int) {
-	_ = unlock(ctx, o.world.Nodes()[node], ownerName, o.site.Owner()) // the caller sees whether it works
+// unlockNode gives a node its lock key. It returns an error if the node is a candidate that needs
+// the key and has not accepted it, for example because masterd is still starting. The other checks miss
+// that case, because noded follows the map while masterd is locked.
+func (o *operator) unlockNode(ctx context.Context, node int) error {
+	n := o.world.Nodes()[node]
+	err := unlock(ctx, n, ownerName, o.site.Owner())
+	if err != nil && o.isCandidate(node) && hasLockKey(n.Machine()) {
+		return fmt.Errorf("unlock %s: %w", n.Short(), err)
+	}
+	return nil
 }
 
 // checkFollows returns nil if the master says that a node has its map.
@@ -228,7 +234,7 @@ func (o *operator) mendAll(ctx context.Context) error {
 	o.world.Heal()
 	err := o.within(recovery, func() (err error) {
 		for node := range o.plan.Nodes {
-			o.unlockNode(ctx, node)
+			err = errors.Join(err, o.unlockNode(ctx, node))
 		}
 		for node := range o.plan.Nodes {
 			err = errors.Join(err, o.setOnline(ctx, node))

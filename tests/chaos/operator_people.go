@@ -172,8 +172,8 @@ func (o *operator) applyRemedy(ctx context.Context, e judge.Entry) {
 	case e.Reason == "unmanaged-line":
 		o.deleteLines(e)
 	case e.Reason == "old-lock":
-		// mendAll misses a masterd that was still starting, and had not yet found itself locked.
-		o.unlockNode(ctx, slices.IndexFunc(o.world.Nodes(), func(n Node) bool { return n.Short() == e.Node }))
+		node := slices.IndexFunc(o.world.Nodes(), func(n Node) bool { return n.Short() == e.Node })
+		_ = o.unlockNode(ctx, node) // the entry stays if it fails
 	}
 }
 

@@ -1,9 +1,11 @@
 package chaos
 
 import (
+	"os"
 	"slices"
 	"testing"
 
+	"rolekey/internal/paths"
 	"rolekey/tests/chaos/judge"
 	"rolekey/tests/harness/suite"
 )
@@ -110,5 +112,35 @@ func TestRemovalsMachines(t *testing.T) {
 func TestRestoreAfterAutolockVirtual(t *testing.T) {
 	suite.Require(t, suite.Systems)
 	r, err := playVirtual(t, newScriptPlan(1), Script{Events: []Event{{Kind: Autolock}, {Kind: RestoreWithMaps, Person: "bob", Node: standby}}})
+	judgeScript(t, r, err)
+}
+
+// keyLosingSite deletes a node's plaintext lock key at each fault. masterd is then locked after a mere
+// restart, as it is on a machine whose /run is not in memory.
+type keyLosingSite struct {
+	Site
+	t *testing.T
+}
+
+func (s keyLosingSite) Inflict(f Fault) func() {
+	if err := os.Remove(paths.Layout{Root: s.Nodes()[f.Nodes[0]].Machine().Root}.LockKey()); err != nil {
+		s.t.Error(err)
+	}
+	return s.Site.Inflict(f)
+}
+
+// TestRepairUnlocksCandidate checks the runner itself. A repair must wait for the restarted masterd and
+// unlock it, although noded has followed the map all the time. Otherwise the next fault leaves no
+// majority.
+func TestRepairUnlocksCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	script := Script{Events: []Event{
+		{Kind: Autolock},
+		{Kind: Break, Fault: stopMasterd, Node: standby},
+		{Kind: Mend, Node: standby},
+		{Kind: Break, Fault: Kill, Node: 0},
+		removeBob,
+	}}
+	r, err := playVirtualWith(t, newScriptPlan(1), script, func(site Site) Site { return keyLosingSite{site, t} })
 	judgeScript(t, r, err)
 }

@@ -25,7 +25,12 @@ type virtualSite struct {
 }
 
 // playVirtual carries out a script in virtual time.
-func playVirtual(t *testing.T, p *Plan, s Script) (r *Run, err error) {
+func playVirtual(t *testing.T, p *Plan, s Script) (*Run, error) {
+	return playVirtualWith(t, p, s, func(site Site) Site { return site })
+}
+
+// playVirtualWith is like playVirtual, but uses the site that wrap returns.
+func playVirtualWith(t *testing.T, p *Plan, s Script, wrap func(Site) Site) (r *Run, err error) {
 	// masterd holds a mutex while it encrypts its log again, and virtual time stops while a goroutine waits
 	// for a mutex. So a delayed write would never end.
 	if slices.ContainsFunc(s.Events, func(e Event) bool { return e.Kind == Autolock }) {
@@ -39,7 +44,7 @@ func playVirtual(t *testing.T, p *Plan, s Script) (r *Run, err error) {
 		options := chooseOptions(p)
 		options.Recovery = owner.Recipient().String()
 		c := vcluster.New(t, p.Nodes, options)
-		if r, err = Play(t.Context(), p, s, virtualSite{newVirtual(c), owner}); err != nil {
+		if r, err = Play(t.Context(), p, s, wrap(virtualSite{newVirtual(c), owner})); err != nil {
 			t.Log(c.Log())
 		}
 	})
