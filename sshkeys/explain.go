@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reportHardLinks adds a message to r if the file has other hard links, because they will keep the old
-// content when the file is replaced.
+// reportHardLinks adds a message to r if the old file had other hard links, because they keep the old
+// content after the file has been replaced.
 func (f File) reportHardLinks(r *Report, old state) {
 	if old.info == nil {
 		return

@@ -106,6 +106,10 @@ func (f File) apply(b Block) (Report, error) {
 		return Report{}, fmt.Errorf("write %s: %w", f.Path, err)
 	}
 
+	// The damage is repaired, and therefore reported, only once the file has been replaced.
+	damage := report.Damage
+	report.Damage = nil
+
 	if b.file == authorizedKeys {
 		// Repair owners and modes first: the new file inherits those of the old one.
 		f.repair(&report, &old)
@@ -115,9 +119,13 @@ func (f File) apply(b Block) (Report, error) {
 		return report, f.syncUnchanged(old, b.file)
 	}
 
-	f.reportHardLinks(&report, old)
 	err = f.write(old, want, b.file)
-	if err == nil || errors.Is(err, errChanged) {
+	if err == nil {
+		report.Damage = damage
+		f.reportHardLinks(&report, old)
+		return report, nil
+	}
+	if errors.Is(err, errChanged) {
 		return report, err
 	}
 

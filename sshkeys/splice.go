@@ -17,6 +17,7 @@ type Report struct {
 	Changed bool
 
 	// Damage has a message for each irregularity of the block, such as a BEGIN without END.
+	// File.Apply sets it only if it has replaced the file.
 	Damage []string
 
 	// Kept is the number of lines that were found between this cluster's BEGIN and END markers but were

@@ -40,7 +40,7 @@ type keyFiles struct {
 	until      time.Time        // expiry time of the nodes' keys; zero if unknown
 	lease      time.Time        // latest expiry time of people's keys; zero if unknown
 	wrote      []string         // paths of the files that hold the cluster's block of keys
-	text       string           // the text of the cluster's block
+	text       string           // the text of the cluster's block; empty once another block has been tried
 	keys       string           // the nodes' entries in the block, without the expiry time
 	tried      string           // the nodes' entries at the last attempt to write, even a failed one
 	report     sshkeys.Report   // reasons why sshd may refuse to read the files
@@ -234,6 +234,10 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.recordRepairs(reports, text == f.keys.text)
+	if text != f.keys.text {
+		// Even a failed write may have changed the files. If the old block returns, restoring it is no repair.
+		f.keys.text = ""
+	}
 	if errors.Is(err, sshkeys.ErrUnsafe) {
 		f.cfg.SSHD.Forget() // choose the target again; sshd may accept another file by now
 	}

@@ -329,6 +329,50 @@ func TestAuthorizeCountsOnlyRepairs(t *testing.T) {
 	}
 }
 
+// blockReplacement makes each attempt to replace authorized_keys fail, by occupying the name of the
+// temporary file. The file can still be edited in place, as on a full disk.
+func (m *machine) blockReplacement() (unblock func()) {
+	temp := atomicfile.TempName(m.keys + "." + m.cfg.Node.String())
+	m.must(os.MkdirAll(filepath.Join(temp, "occupied"), 0o700))
+	return func() { m.must(os.RemoveAll(temp)) }
+}
+
+// TestFailedWriteIsNoRepair: retries must not add up to the report that another program keeps
+// rewriting the file. Only the write that succeeds is a repair.
+func TestFailedWriteIsNoRepair(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*machine)
+		want   int
+	}{
+		"sorted":    {func(m *machine) { m.sortKeys("") }, 1},
+		"hard link": {func(m *machine) { m.must(os.Link(m.keys, m.keys+".link")) }, 1},
+		"untouched": {func(*machine) {}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			v := m.follow(alice, bob)
+			c.change(m)
+
+			unblock := m.blockReplacement()
+			for range rivalMany {
+				if m.Authorize(t.Context(), withAdmins(alice), fresh()) == nil {
+					t.Fatal("the file was replaced")
+				}
+			}
+			if got := m.Repairs(); got != 0 {
+				t.Errorf("after the failed writes: got %d repairs, want 0", got)
+			}
+
+			// The first block returns, and undoes noded's own edit in place.
+			unblock()
+			m.must(m.Authorize(t.Context(), v, fresh()))
+			if got := m.Repairs(); got != c.want {
+				t.Errorf("after the successful write: got %d repairs, want %d", got, c.want)
+			}
+		})
+	}
+}
+
 // TestAuthorizeAuditsEveryRepair: the second repair within a minute gets its line from a later call.
 func TestAuthorizeAuditsEveryRepair(t *testing.T) {
 	m, now := newMachine(t), time.Now()
