@@ -37,9 +37,10 @@ package cluster
 //	14 who set each password of the remote API; join tokens, API users and recipient
 //	   keys end with a person's access; the keys that nodes have held; dormant CAs;
 //	   narrowed certificates; verify's open findings; an older configuration of Ganeti
-const FeatureLevel = 14
+//	15 no format yet; the additions of release 0.11.0 belong here
+const FeatureLevel = 15
 
 // MinFeatureLevel is the lowest feature level at which this build changes a cluster. It is the level of
 // the previous release. Below it, the master serves reads, maps and beacons, and raises the level as soon
 // as that is safe. Data that was stored at any level can be read.
-const MinFeatureLevel = 13
+const MinFeatureLevel = 14

@@ -23,7 +23,7 @@ import (
 // The release that the nodes install first, and its feature level. The rollback in upgrade.rst names
 // the same release.
 const (
-	firstVersion = "0.9.0"
+	firstVersion = "0.10.0"
 	firstLevel   = 13
 )
 

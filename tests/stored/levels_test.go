@@ -21,6 +21,7 @@ import (
 var releasedLists = map[int]string{
 	12: "72fb6551d74df092c863491da39c8c4d4676f662863179cf9d0336d82c7083af",
 	13: "79eeeefdb7a3a2a12bd6bcf5d598ed558206c20f48ccb2864cf7fdc2ccceb600",
+	14: "04b271bad50819b343e7a5b0d3fc03daf39a80ad84dd27fc5bd194750e27256a",
 }
 
 // firstList is the level of the first list, which also covers all lower levels.

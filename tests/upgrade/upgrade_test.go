@@ -19,7 +19,7 @@ import (
 )
 
 // levels are the newest feature levels that the releases know.
-var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8, "0.5.0": 9, "0.6.0": 10, "0.7.0": 11, "0.8.0": 12, "0.9.0": 13}
+var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8, "0.5.0": 9, "0.6.0": 10, "0.7.0": 11, "0.8.0": 12, "0.9.0": 13, "0.10.0": 14}
 
 // TestRollingUpgrade upgrades the nodes of a running cluster of the previous release one by one while
 // roles change. Features of the new release stay off until all nodes are upgraded. If the level rises, a

@@ -15,7 +15,7 @@ import (
 )
 
 // The oldest release with whose daemons the commands work is minMajor.minMinor.0.
-const minMajor, minMinor = 0, 9
+const minMajor, minMinor = 0, 10
 
 // IsTooOld reports whether a program's version is below that of the oldest release with which the
 // commands work. A version that does not begin with two numbers yields known == false.

@@ -3,8 +3,8 @@
 
 # The oldest release beside which this one runs, and the feature level that this one needs
 # (cluster.MinFeatureLevel).
-min_release=0.9.0
-min_level=13
+min_release=0.10.0
+min_level=14
 
 # find_pid DAEMON prints the ID of the process that systemd runs for noded or masterd, if there is one.
 find_pid() {
