@@ -44,7 +44,7 @@ func TestG7LostAnswerAfterSnapshot(t *testing.T) {
 		if len(lost) != cap(lost) {
 			t.Errorf("%d answers were lost", len(lost))
 		}
-		if n := l.count(MessageInstallSnapshot); n > 1 {
+		if n := l.count(MessageRawSnapshot); n > 1 {
 			t.Errorf("the snapshot was sent %d times", n)
 		}
 		until(t, 10*time.Second, "it has applied everything", func() bool { return b.joinTokens() == lead.joinTokens() })

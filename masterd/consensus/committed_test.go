@@ -159,7 +159,7 @@ func TestG3SnapshotsContinue(t *testing.T) {
 				RPCHeader: head(liar), Term: b.node.Term() + 1, SnapshotVersion: raft.SnapshotVersionMax, Configuration: someConfiguration(),
 				LastLogIndex: c.index, LastLogTerm: b.node.Term() + 1, Size: int64(len(c.snapshot)),
 			}
-			if err := b.tells(liar, MessageInstallSnapshot, r, c.snapshot); err == nil || !strings.Contains(err.Error(), c.want) {
+			if err := b.tells(liar, MessageRawSnapshot, r, c.snapshot); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v", c.name, err)
 			}
 			b.node.liars.resetPause(liar)
@@ -209,12 +209,12 @@ func TestG7ShapeOfLogs(t *testing.T) {
 		"an older term":      entries(3, 2, &raft.Log{Index: 4, Term: 1}),
 		"older at the end":   entries(3, 2, &raft.Log{Index: 4, Term: 4}, &raft.Log{Index: 5, Term: 3}),
 	} {
-		if err := checkWire(MessageAppendEntries, a, wire{Message: a}); err == nil {
+		if err := checkWire(a, wire{Message: a}); err == nil {
 			t.Errorf("%s: it is taken", name)
 		}
 	}
 	r := &raft.InstallSnapshotRequest{Term: 5, LastLogTerm: 5, LastLogIndex: 7, ConfigurationIndex: 8, SnapshotVersion: 1, Configuration: someConfiguration()}
-	if err := checkWire(MessageInstallSnapshot, r, wire{Message: r, Snapshot: []byte{}}); err == nil {
+	if err := checkWire(r, wire{Message: r}); err == nil {
 		t.Error("a configuration from the future is taken")
 	}
 }

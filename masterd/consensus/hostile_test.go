@@ -70,8 +70,8 @@ func TestG3NoLeaderWithoutMajority(t *testing.T) {
 						t.Errorf("%s of term %d is taken in term %d", name, term+ahead, term)
 					}
 				}
-				m := &raft.InstallSnapshotRequest{RPCHeader: head(hostile), Term: term + ahead, LastLogIndex: 1, SnapshotVersion: 1, Configuration: someConfiguration()}
-				if to.tells(hostile, MessageInstallSnapshot, m, []byte("x")) == nil {
+				m := &raft.InstallSnapshotRequest{RPCHeader: head(hostile), Term: term + ahead, LastLogIndex: 1, SnapshotVersion: 1, Configuration: someConfiguration(), Size: 1}
+				if to.tells(hostile, MessageRawSnapshot, m, []byte("x")) == nil {
 					t.Errorf("a snapshot of term %d is taken in term %d", term+ahead, term)
 				}
 				if to.tells(hostile, MessageTimeoutNow, &raft.TimeoutNowRequest{RPCHeader: head(hostile)}, nil) == nil {

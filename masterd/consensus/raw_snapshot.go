@@ -14,10 +14,6 @@ import (
 // This file encodes and decodes MessageRawSnapshot. Its body has three parts: the length of the second
 // part as a big-endian 32-bit number, raft's request as JSON, and the bytes of the snapshot.
 
-// levelRawSnapshots is the feature level from which a leader sends MessageRawSnapshot. It is accepted
-// at any level, because the receiver may have no state yet.
-const levelRawSnapshots = 14
-
 // proofShare limits the memory that a peer can claim without sending data. The buffer for a snapshot
 // is allocated only after 1/proofShare of the claimed size has arrived.
 const proofShare = 16
@@ -42,11 +38,11 @@ func ReadRawSnapshot(from raft.ServerID, body io.Reader) (*Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd, _, err := decodeMessage(MessageRawSnapshot, request)
+	cmd, err := decodeMessage(MessageRawSnapshot, request)
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMessage(from, MessageRawSnapshot, cmd, nil)
+	m, err := newMessage(from, MessageRawSnapshot, cmd)
 	if err != nil {
 		return nil, err
 	}

@@ -32,26 +32,22 @@ func countAllocatedBytes(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-func TestFeatureLevelDecidesFormOfSnapshot(t *testing.T) {
-	for level, isRaw := range map[int]bool{levelRawSnapshots - 1: false, levelRawSnapshots: true} {
-		synctest.Test(t, func(t *testing.T) {
-			l := newLAN()
-			l.hooks.Level = func() int { return level }
-			lead := founded(t, l)
-			other := grow(t, lead, 2)
+func TestNewServerGetsRawSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLAN()
+		lead := founded(t, l)
+		other := grow(t, lead, 2)
 
-			raw, old := l.count(MessageRawSnapshot), l.count(MessageInstallSnapshot)
-			if (raw > 0) != isRaw || (old > 0) == isRaw {
-				t.Errorf("level %d: %d raw snapshots and %d in base64, want only raw: %t", level, raw, old, isRaw)
-			}
-			if got, want := other.node.State().Head().Hash, lead.node.State().Head().Hash; got != want {
-				t.Errorf("level %d: the new server has map %s, want %s", level, got, want)
-			}
-			if other.node.fsm.received.Load() != nil {
-				t.Errorf("level %d: the received snapshot is still in memory", level)
-			}
-		})
-	}
+		if l.count(MessageRawSnapshot) == 0 {
+			t.Error("no snapshot was sent")
+		}
+		if got, want := other.node.State().Head().Hash, lead.node.State().Head().Hash; got != want {
+			t.Errorf("the new server has map %s, want %s", got, want)
+		}
+		if other.node.fsm.received.Load() != nil {
+			t.Error("the received snapshot is still in memory")
+		}
+	})
 }
 
 func TestMalformedRawSnapshotsAreRefused(t *testing.T) {

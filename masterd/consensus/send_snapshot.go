@@ -34,21 +34,12 @@ func (t *Transport) InstallSnapshot(
 	return t.checkTerm(id, args.Term, resp.Term)
 }
 
-// sendSnapshot reads the snapshot from data, and sends it in the form that the feature level allows.
+// sendSnapshot reads the snapshot from data, and sends it as a MessageRawSnapshot.
 // The body is not streamed, so that the call can be repeated if its connection turns out to be dead.
 func (t *Transport) sendSnapshot(
 	ctx context.Context, id raft.ServerID, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	defer releaseMemory(args.Size)
-
-	// This branch serves release 0.9.0. Delete it once cluster.MinFeatureLevel is levelRawSnapshots.
-	if t.hooks.Level == nil || t.hooks.Level() < levelRawSnapshots {
-		b, err := appendExactly([]byte{}, data, args.Size)
-		if err != nil {
-			return fmt.Errorf("read snapshot: %w", err)
-		}
-		return t.callPeerUntil(ctx, id, MessageInstallSnapshot, wire{Message: args, Snapshot: b}, resp)
-	}
 
 	body, err := encodeRawSnapshot(args, data)
 	if err != nil {

@@ -52,12 +52,12 @@ func TestG7TermsOfAnswers(t *testing.T) {
 // checked, too.
 func TestG7TermsOfEntries(t *testing.T) {
 	for name, m := range map[string]raft.WithRPCHeader{
-		MessageRequestVote:     &raft.RequestVoteRequest{Term: 5, LastLogTerm: 6},
-		MessageRequestPreVote:  &raft.RequestPreVoteRequest{Term: 5, LastLogTerm: 6},
-		MessageAppendEntries:   &raft.AppendEntriesRequest{Term: 5, PrevLogTerm: 5, Entries: []*raft.Log{{Type: raft.LogNoop, Term: 6}}},
-		MessageInstallSnapshot: &raft.InstallSnapshotRequest{Term: 5, LastLogTerm: 6, SnapshotVersion: 1},
+		MessageRequestVote:    &raft.RequestVoteRequest{Term: 5, LastLogTerm: 6},
+		MessageRequestPreVote: &raft.RequestPreVoteRequest{Term: 5, LastLogTerm: 6},
+		MessageAppendEntries:  &raft.AppendEntriesRequest{Term: 5, PrevLogTerm: 5, Entries: []*raft.Log{{Type: raft.LogNoop, Term: 6}}},
+		MessageRawSnapshot:    &raft.InstallSnapshotRequest{Term: 5, LastLogTerm: 6, SnapshotVersion: 1},
 	} {
-		if err := checkWire(name, m, wire{Message: m, Snapshot: map[bool][]byte{true: {}}[name == MessageInstallSnapshot]}); err == nil {
+		if err := checkWire(m, wire{Message: m}); err == nil {
 			t.Errorf("%s: an entry of a later term is taken", name)
 		}
 	}

@@ -61,9 +61,6 @@ type Hooks struct {
 	// Rules is nil, these restrictions are off. The other checks of raft's messages still apply.
 	Rules func() Rules
 
-	// Level returns the cluster's feature level, which decides the form in which snapshots are sent.
-	Level func() int
-
 	// Voters and Master return the voters and the master that the signed map lists.
 	Voters func() []raft.ServerID
 	Master func() raft.ServerID

@@ -21,13 +21,17 @@ func head(id raft.ServerID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
 
+// encodeMessage returns the body of a message. If snapshot is not nil, that is a MessageRawSnapshot.
 func encodeMessage(t testing.TB, cmd any, snapshot []byte) []byte {
 	t.Helper()
-	b, err := json.Marshal(wire{Message: cmd, Snapshot: snapshot})
+	b, err := json.Marshal(wire{Message: cmd})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b
+	if snapshot == nil {
+		return b
+	}
+	return append(appendField(nil, b), snapshot...)
 }
 
 func someConfiguration() []byte {
@@ -43,11 +47,10 @@ func messages(t testing.TB, from raft.ServerID) map[string][]byte {
 			{Index: 4, Term: 3, Type: raft.LogNoop},
 			{Index: 5, Term: 3, Type: raft.LogBarrier},
 		}}, nil),
-		MessageRawSnapshot:     encodeRaw(t, from, 3, "abc"),
-		MessageRequestVote:     encodeMessage(t, &raft.RequestVoteRequest{RPCHeader: head(from), Term: 3}, nil),
-		MessageRequestPreVote:  encodeMessage(t, &raft.RequestPreVoteRequest{RPCHeader: head(from), Term: 3}, nil),
-		MessageTimeoutNow:      encodeMessage(t, &raft.TimeoutNowRequest{RPCHeader: head(from)}, nil),
-		MessageInstallSnapshot: encodeMessage(t, &raft.InstallSnapshotRequest{RPCHeader: head(from), SnapshotVersion: raft.SnapshotVersionMax, Configuration: someConfiguration(), Size: 3}, []byte("abc")),
+		MessageRawSnapshot:    encodeRaw(t, from, 3, "abc"),
+		MessageRequestVote:    encodeMessage(t, &raft.RequestVoteRequest{RPCHeader: head(from), Term: 3}, nil),
+		MessageRequestPreVote: encodeMessage(t, &raft.RequestPreVoteRequest{RPCHeader: head(from), Term: 3}, nil),
+		MessageTimeoutNow:     encodeMessage(t, &raft.TimeoutNowRequest{RPCHeader: head(from)}, nil),
 	}
 }
 
@@ -141,13 +144,12 @@ func TestMalformedMessagesAreRefused(t *testing.T) {
 		"entry of former raft 2":      {MessageAppendEntries, entry(&raft.Log{Index: 1, Type: raft.LogRemovePeerDeprecated})},
 		"configuration entry, empty":  {MessageAppendEntries, entry(&raft.Log{Index: 1, Type: raft.LogConfiguration})},
 		"configuration entry, junk":   {MessageAppendEntries, entry(&raft.Log{Index: 1, Type: raft.LogConfiguration, Data: []byte{0xc1, 0xff}})},
-		"snapshot, junk configuration": {MessageInstallSnapshot, encodeMessage(t, &raft.InstallSnapshotRequest{
-			RPCHeader: head("peer"), SnapshotVersion: 1, Configuration: []byte{0xc1, 0xff},
+		"snapshot, junk configuration": {MessageRawSnapshot, encodeMessage(t, &raft.InstallSnapshotRequest{
+			RPCHeader: head("peer"), SnapshotVersion: 1, Configuration: []byte{0xc1, 0xff}, Size: 3,
 		}, []byte("abc"))},
-		"snapshot of former raft": {MessageInstallSnapshot, encodeMessage(t, &raft.InstallSnapshotRequest{
-			RPCHeader: head("peer"), SnapshotVersion: 0, Peers: []byte{0xc1},
+		"snapshot of former raft": {MessageRawSnapshot, encodeMessage(t, &raft.InstallSnapshotRequest{
+			RPCHeader: head("peer"), SnapshotVersion: 0, Peers: []byte{0xc1}, Size: 3,
 		}, []byte("abc"))},
-		"snapshot in another message": {MessageRequestVote, encodeMessage(t, &raft.RequestVoteRequest{RPCHeader: head("peer")}, []byte("abc"))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tr := NewTransport("me", nil)
@@ -303,7 +305,7 @@ func TestSnapshotOverTheTransport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lead := founded(t, newLAN())
 		other := grow(t, lead, 2)
-		if other.lan.count(MessageInstallSnapshot) == 0 {
+		if other.lan.count(MessageRawSnapshot) == 0 {
 			t.Error("no snapshot was sent")
 		}
 		until(t, 10*time.Second, "it has the state", func() bool { return other.node.State().Founded() })
@@ -320,7 +322,7 @@ func TestSnapshotOverTheTransport(t *testing.T) {
 func TestWireKeepsNumbersExact(t *testing.T) {
 	const big = 1<<63 + 12345
 	b := encodeMessage(t, &raft.AppendEntriesRequest{RPCHeader: head("p"), Term: big, PrevLogEntry: big, Entries: []*raft.Log{{Index: big + 1}}}, nil)
-	cmd, _, err := decodeMessage(MessageAppendEntries, b)
+	cmd, err := decodeMessage(MessageAppendEntries, b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,31 +19,18 @@ const (
 	MessageRequestPreVote = "request-pre-vote"
 	MessageRawSnapshot    = "raw-snapshot"
 	MessageTimeoutNow     = "timeout-now"
-
-	// MessageInstallSnapshot carries a snapshot as base64, in the field wire.Snapshot, for release 0.9.0.
-	// Delete the message and the field once cluster.MinFeatureLevel is levelRawSnapshots.
-	MessageInstallSnapshot = "install-snapshot"
 )
 
 // wire is the JSON body of a raft message. Proof is unused; it is reserved for signed votes with which
 // a leader could prove its election.
 type wire struct {
-	Message  any             `json:"message"`
-	Snapshot []byte          `json:"snapshot,omitempty"`
-	Proof    json.RawMessage `json:"proof,omitempty"`
+	Message any             `json:"message"`
+	Proof   json.RawMessage `json:"proof,omitempty"`
 }
 
-// maxMessage is the size limit, in bytes, of a message without a snapshot. It leaves room for raft's
-// largest batch of maximum-size entries, encoded in base64.
-const maxMessage = 32 << 20
-
-// MaxBody returns the size limit, in bytes, for the encoded body of the named raft message.
-func MaxBody(name string) int64 {
-	if name == MessageInstallSnapshot {
-		return 2 * maxSnapshot // leaves room for the overhead of base64
-	}
-	return maxMessage
-}
+// MaxMessage is the size limit, in bytes, for the body of any message but MessageRawSnapshot. It leaves
+// room for raft's largest batch of maximum-size entries, encoded in base64.
+const MaxMessage = 32 << 20
 
 // Message is a decoded message from an authenticated server.
 type Message struct {
@@ -59,15 +46,15 @@ type Message struct {
 // sender. Decode returns an error if the message's header claims a different sender, because raft
 // trusts that header.
 func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
-	cmd, snapshot, err := decodeMessage(name, body)
+	cmd, err := decodeMessage(name, body)
 	if err != nil {
 		return nil, err
 	}
-	return newMessage(from, name, cmd, snapshot)
+	return newMessage(from, name, cmd)
 }
 
 // newMessage returns an error unless the header of cmd names the authenticated sender from.
-func newMessage(from raft.ServerID, name string, cmd raft.WithRPCHeader, snapshot []byte) (*Message, error) {
+func newMessage(from raft.ServerID, name string, cmd raft.WithRPCHeader) (*Message, error) {
 	// Raft identifies the sender of a vote request by its address, which in Rolekey equals its ID.
 	header := cmd.GetRPCHeader()
 	for _, id := range [][]byte{header.ID, header.Addr} {
@@ -76,7 +63,7 @@ func newMessage(from raft.ServerID, name string, cmd raft.WithRPCHeader, snapsho
 		}
 	}
 
-	return &Message{from: from, name: name, cmd: cmd, snapshot: snapshot}, nil
+	return &Message{from: from, name: name, cmd: cmd}, nil
 }
 
 // Position returns a term and a log index that, according to m, the sender has reached. The index
@@ -95,7 +82,7 @@ func (m *Message) Position() (term, index uint64, ok bool) {
 
 // decodeMessage decodes a JSON message, or the JSON part of a MessageRawSnapshot.
 // It refuses messages that would make raft panic.
-func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byte, err error) {
+func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, err error) {
 	switch message {
 	case MessageAppendEntries:
 		cmd = new(raft.AppendEntriesRequest)
@@ -103,32 +90,29 @@ func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapsho
 		cmd = new(raft.RequestVoteRequest)
 	case MessageRequestPreVote:
 		cmd = new(raft.RequestPreVoteRequest)
-	case MessageInstallSnapshot, MessageRawSnapshot:
+	case MessageRawSnapshot:
 		cmd = new(raft.InstallSnapshotRequest)
 	case MessageTimeoutNow:
 		cmd = new(raft.TimeoutNowRequest)
 	default:
-		return nil, nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "raft message %q is unknown", truncateBody([]byte(message)))
+		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "raft message %q is unknown", truncateBody([]byte(message)))
 	}
 
 	w := wire{Message: cmd}
 	err = json.Unmarshal(body, &w)
 	if err == nil {
-		err = checkWire(message, cmd, w)
+		err = checkWire(cmd, w)
 	}
 	if err != nil {
-		return nil, nil, cluster.Errorf(cluster.CodeBadFormat, "decode %s: %v", message, err)
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode %s: %v", message, err)
 	}
-	return cmd, w.Snapshot, nil
+	return cmd, nil
 }
 
-func checkWire(message string, cmd raft.WithRPCHeader, w wire) error {
+func checkWire(cmd raft.WithRPCHeader, w wire) error {
 	if w.Message != any(cmd) {
 		// If the message is JSON null, Unmarshal has replaced cmd in w.Message with nil.
 		return errors.New("no message")
-	}
-	if (message == MessageInstallSnapshot) != (w.Snapshot != nil) {
-		return errors.New("a snapshot and its message belong together")
 	}
 
 	switch m := cmd.(type) {

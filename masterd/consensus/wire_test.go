@@ -39,10 +39,7 @@ func TestG3Position(t *testing.T) {
 func TestLargestMessagesFit(t *testing.T) {
 	entries := int64(raftConfig(Config{}).MaxAppendEntries)
 	const rest = 1 << 10 // of an entry, in JSON
-	if need := entries * int64(base64.StdEncoding.EncodedLen(state.MaxCommand)+rest); need > MaxBody(MessageAppendEntries) {
-		t.Errorf("%d entries take up to %d bytes, the bound is %d", entries, need, MaxBody(MessageAppendEntries))
-	}
-	if need := int64(base64.StdEncoding.EncodedLen(maxSnapshot)) + rest; need > MaxBody(MessageInstallSnapshot) {
-		t.Errorf("a snapshot takes up to %d bytes, the bound is %d", need, MaxBody(MessageInstallSnapshot))
+	if need := entries * int64(base64.StdEncoding.EncodedLen(state.MaxCommand)+rest); need > MaxMessage {
+		t.Errorf("%d entries take up to %d bytes, the bound is %d", entries, need, MaxMessage)
 	}
 }

@@ -30,7 +30,7 @@ func (p *Peers) Send(ctx context.Context, to raft.ServerID, message string, body
 	}
 
 	client := p.Lane
-	if message == consensus.MessageRawSnapshot || message == consensus.MessageInstallSnapshot {
+	if message == consensus.MessageRawSnapshot {
 		client = p.Client // a snapshot is large, and would delay the heartbeats on p.Lane
 	}
 
@@ -67,13 +67,12 @@ func readMessage(from raft.ServerID, name string, body io.Reader) (*consensus.Me
 		return consensus.ReadRawSnapshot(from, body)
 	}
 
-	limit := consensus.MaxBody(name)
-	b, err := io.ReadAll(io.LimitReader(body, limit+1))
+	b, err := io.ReadAll(io.LimitReader(body, consensus.MaxMessage+1))
 	if err != nil {
 		return nil, err
 	}
-	if int64(len(b)) > limit {
-		return nil, cluster.Errorf(cluster.CodeTooLarge, "raft message %.40q is over %d bytes", name, limit)
+	if len(b) > consensus.MaxMessage {
+		return nil, cluster.Errorf(cluster.CodeTooLarge, "raft message %.40q is over %d bytes", name, consensus.MaxMessage)
 	}
 	return consensus.Decode(from, name, b)
 }
@@ -88,7 +87,6 @@ func (p *Peers) Hooks() consensus.Hooks {
 		Contradicted: p.contradicted,
 		Map:          p.signedHead,
 		Rules:        p.rules,
-		Level:        p.readLevel,
 		Voters:       p.voters,
 		Master:       p.master,
 		Late:         p.explainLate,
@@ -133,14 +131,6 @@ func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 func (p *Peers) rules() consensus.Rules {
 	by := p.Keeper.View().Map.FailoverBy
 	return consensus.Rules{Majority: by != "", Master: by == cluster.FailoverByMaster}
-}
-
-// readLevel returns the feature level of the replicated state, or 0 while raft starts.
-func (p *Peers) readLevel() int {
-	if n := p.raft.Load(); n != nil {
-		return n.State().FeatureLevel
-	}
-	return 0
 }
 
 // voters returns the raft server IDs of the voters in the current map.

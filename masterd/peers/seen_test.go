@@ -7,7 +7,6 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -34,9 +33,6 @@ func TestRaftMessagesAreBounded(t *testing.T) {
 		if body.read > 64<<20 {
 			t.Errorf("%q: %d bytes were read", name, body.read)
 		}
-	}
-	if got := consensus.MaxBody(consensus.MessageInstallSnapshot); got < state.MaxSnapshot/3*4 {
-		t.Errorf("the largest snapshot does not fit into %d bytes", got)
 	}
 }
 

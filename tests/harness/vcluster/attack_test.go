@@ -263,7 +263,7 @@ func TestG3HostileStandby(t *testing.T) {
 		hostile := c.Nodes[i]
 		loot, id := hostile.Steal(), consensus.ServerID(hostile.ID, 1)
 		header := map[string]any{"ProtocolVersion": 3, "ID": []byte(id), "Addr": []byte(id)}
-		for _, message := range []string{consensus.MessageAppendEntries, consensus.MessageRequestVote, consensus.MessageRequestPreVote, consensus.MessageTimeoutNow, consensus.MessageInstallSnapshot} {
+		for _, message := range []string{consensus.MessageAppendEntries, consensus.MessageRequestVote, consensus.MessageRequestPreVote, consensus.MessageTimeoutNow, consensus.MessageRawSnapshot} {
 			body, err := json.Marshal(map[string]any{"message": map[string]any{"RPCHeader": header, "Term": 99}})
 			c.must(err)
 			for _, to := range c.Nodes {

@@ -3,6 +3,7 @@ package vcluster
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"encoding/json"
 	"io"
 	"log"
@@ -118,13 +119,12 @@ func (r *rebel) voters(do func(to *Node)) {
 func (r *rebel) tell(to *Node, name string, m any, snapshot []byte) (answer raft.RequestVoteResponse, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	body := map[string]any{"message": m}
-	if snapshot != nil {
-		body["snapshot"] = snapshot
-	}
-	text, err := json.Marshal(body)
+	body, err := json.Marshal(map[string]any{"message": m})
 	r.n.c.must(err)
-	return answer, r.CallWith(ctx, to, rpc.Masterd, rpc.MethodRaft, name, json.RawMessage(text), &answer)
+	if snapshot != nil {
+		body = slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body, snapshot)
+	}
+	return answer, r.CallWith(ctx, to, rpc.Masterd, rpc.MethodRaft, name, body, &answer)
 }
 
 func headerOf(id raft.ServerID) raft.RPCHeader {
@@ -144,7 +144,7 @@ func (r *rebel) claims(ahead uint64) {
 		for _, from := range []raft.ServerID{r.id, master} { // also in the name of the leader
 			_, _ = r.tell(to, consensus.MessageAppendEntries, &raft.AppendEntriesRequest{RPCHeader: headerOf(from), Term: term}, nil)
 			_, _ = r.tell(to, consensus.MessageAppendEntries, &raft.AppendEntriesRequest{RPCHeader: headerOf(from), Term: term, Entries: []*raft.Log{{Index: 1, Term: term}}, LeaderCommitIndex: 1}, nil)
-			_, _ = r.tell(to, consensus.MessageInstallSnapshot, &raft.InstallSnapshotRequest{
+			_, _ = r.tell(to, consensus.MessageRawSnapshot, &raft.InstallSnapshotRequest{
 				RPCHeader: headerOf(from), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: 1 << 41, LastLogTerm: term, Size: 1,
 				Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: r.id, Address: raft.ServerAddress(r.id)}}}),
 			}, []byte("x"))
