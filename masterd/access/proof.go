@@ -36,10 +36,6 @@ type Loss struct {
 	Node    cluster.NodeID
 	Name    cluster.Name
 	Scanned time.Time // reports requested before this time are not accepted as evidence
-
-	// Secrets names the secrets of the node's grants, if the node was removed. Below
-	// state.LevelKnownKeys, the state has no record of them after the removal.
-	Secrets []string
 }
 
 // Proof summarizes what the other nodes' reports show about the remaining access of a node that has
@@ -153,9 +149,6 @@ func ProveLoss(in Input, loss Loss) Proof {
 	isUnrelated := func(e remaining.Entry) bool { return !p.IsHeld(e) || e.Reason == remaining.KnownSharedKey }
 	found := describePlaces(slices.DeleteFunc(listed, isUnrelated))
 	known := p.listKnownSecrets()
-	for _, name := range loss.Secrets {
-		known = lists.AppendNew(known, "the secret "+name)
-	}
 	for _, phrase := range p.listHeldKeys(loss.Node) {
 		known = lists.AppendNew(known, phrase)
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // addRevokedRecipients adds an entry to out for each SSH key that is no login any more, but to which the
-// candidates still encrypt their lock keys. Below feature level state.LevelRevokedRecipients, a candidate
-// with an older release may also encrypt backups to such a key.
+// candidates still encrypt their lock keys. While the master is parked below feature level
+// state.LevelRevokedRecipients, a candidate that is too old may also encrypt backups to such a key.
 func (a *assessment) addRevokedRecipients(out entries) {
 	s := a.State
 	if !s.Lock.On && s.FeatureLevel >= state.LevelRevokedRecipients {

@@ -56,24 +56,10 @@ type operationState struct {
 	// idle records the nodes that reported during the pre hooks that they have no post hooks. It is nil
 	// if this Run has not run the pre hooks, for example because an earlier master did.
 	idle *hooks.Idle
-
-	assumed *state.State // see AssumeCommand
 }
 
-// State returns the newest state, unless AssumeCommand is in effect.
-func (r *Run) State() *state.State {
-	if r.assumed != nil {
-		return r.assumed
-	}
-	return r.Master.State()
-}
-
-// AssumeCommand makes State return the result of SimulateCommand until undo is called. It is for the dry
-// run of an operation that commits this command before another one.
-func (r *Run) AssumeCommand(kind string, body any) (undo func()) {
-	r.assumed = r.SimulateCommand(kind, body)
-	return func() { r.assumed = nil }
-}
+// State returns the newest state.
+func (r *Run) State() *state.State { return r.Master.State() }
 
 // Now returns the master's time.
 func (r *Run) Now() time.Time { return r.Master.Now() }

@@ -61,10 +61,8 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		ok, found, open = left.isOK, left.findings, left.open
 	}
 
-	if r.State().FeatureLevel >= state.LevelOpenFindings {
-		if report.Coverage.Open, err = state.MergeOpenFindings(report.Kept, open); err != nil {
-			return nil, err
-		}
+	if report.Coverage.Open, err = state.MergeOpenFindings(report.Kept, open); err != nil {
+		return nil, err
 	}
 
 	r.RecordFindings(found)

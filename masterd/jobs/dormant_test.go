@@ -12,9 +12,6 @@ import (
 // newDormantWorld returns a cluster in which the CA vpn is dormant, and the CAs in kept are in use.
 func newDormantWorld(t *testing.T, kept ...string) *world {
 	w := newWorld(t, 3, 3)
-	if w.State().FeatureLevel < state.LevelDormant {
-		w.do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelDormant})
-	}
 	w.describe(grants.Config{Authorities: append(kept, "vpn")})
 	w.describe(grants.Config{Authorities: kept})
 	return w

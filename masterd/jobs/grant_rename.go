@@ -52,9 +52,6 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 // dryRunNarrowed says in a dry run which certificates lose a node's name or address if the state
 // becomes next.
 func dryRunNarrowed(r *engine.Run, next *state.State) {
-	if next.FeatureLevel < state.LevelNarrowed {
-		return
-	}
 	for _, n := range next.ListNarrowedSince(r.State(), r.Now()) {
 		r.LogDryRun(fmt.Sprintf("list the earlier certificates of grant %s as a notice, and revoke them when the service uses the new one", n.Grant))
 	}

@@ -16,10 +16,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// newLockedWorld returns a cluster with autolock, the given people and the given feature level.
-func newLockedWorld(t *testing.T, level int, people ...teamfile.Person) *world {
+// newLockedWorld returns a cluster with autolock and the given people.
+func newLockedWorld(t *testing.T, people ...teamfile.Person) *world {
 	w := newWorld(t, 1, 1)
-	w.lab.S.FeatureLevel = level
 	w.finish(w.submit(w.planTeam(people...)))
 	w.do(state.KindLock, state.LockChange{On: new(true)})
 	return w
@@ -40,9 +39,9 @@ func makeLogin(name string, key cluster.SSHKey) teamfile.Person {
 	return teamfile.Person{Name: name, Keys: []teamfile.Key{{SSHKey: key}}}
 }
 
-// TestLastRecipientBelowItsLevel: a change that takes the revoked key out of its holder's record makes it
-// the unlock key.
-func TestLastRecipientBelowItsLevel(t *testing.T) {
+// TestLastRecipientIsKept: a change that takes the revoked key out of its holder's record keeps it for
+// unlocking alone.
+func TestLastRecipientIsKept(t *testing.T) {
 	old, fresh := personalKey(t), personalKey(t)
 	bob := makeLogin("bob", personalKey(t))
 
@@ -53,21 +52,21 @@ func TestLastRecipientBelowItsLevel(t *testing.T) {
 		"line deleted":         applyPeople(makeLogin("alice", fresh), bob),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newLockedWorld(t, state.LevelRevokedRecipients-1, makeMember("alice", old, old), bob)
+			w := newLockedWorld(t, makeMember("alice", old, old), bob)
 			if err := ops.CheckAdminRemoval(w.State(), ops.AdminRequest{Name: "alice", Remove: true}, w.Now()); err != nil {
 				t.Errorf("the remote API refuses a removal: %v", err)
 			}
-			if j := w.finish(w.submit(change(w, true))); j.Status != state.JobSuccess || w.State().Lock.Shared != "" {
+			if j := w.finish(w.submit(change(w, true))); j.Status != state.JobSuccess || len(w.State().Lock.Kept) > 0 {
 				t.Fatalf("the dry run is %s, and the lock is %+v: %s", j.Status, w.State().Lock, j.OpResult[0])
 			}
 			for _, log := range w.runTwice(change) {
-				if !strings.Contains(log, "stays as the cluster's unlock key") || !strings.Contains(log, "backups need --recipient") {
-					t.Errorf("want the unlock key and the backups to be mentioned, got:\n%s", log)
+				if !strings.Contains(log, "backups need --recipient") {
+					t.Errorf("want the backups to be mentioned, got:\n%s", log)
 				}
 			}
 
 			s := w.State()
-			if got := listRecipientNames(s.Recipients(), old); got != state.SharedRecipient || !slices.Equal(w.listStillRecipients(), []string{"alice"}) {
+			if got := listRecipientNames(s.Recipients(), old); got != "alice" || len(s.Lock.Kept) != 1 || !slices.Equal(w.listStillRecipients(), []string{"alice"}) {
 				t.Errorf("the key unlocks for %q, and is listed for %q", got, w.listStillRecipients())
 			}
 			if to, err := backup.Administrators(s, w.Now()); err == nil || len(health.WarnOfNoRecipient(s, w.Now())) == 0 {
@@ -86,7 +85,7 @@ func TestRevokedKeyOfferedForLastRecipient(t *testing.T) {
 		"team file": applyPeople(makeMember("alice", fresh, old)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newLockedWorld(t, cluster.FeatureLevel, makeMember("alice", old, present))
+			w := newLockedWorld(t, makeMember("alice", old, present))
 			w.runTwice(change)
 			w.runTwice(change)
 			if a := w.State().Admin("alice"); !a.SSH[0].Equal(fresh) || a.Recipient != formatRecipient(present) {
@@ -100,7 +99,7 @@ func TestRevokedKeyOfferedForLastRecipient(t *testing.T) {
 // it. While it is revoked, it cannot be made the unlock key.
 func TestKeptKeyIsLoginAgain(t *testing.T) {
 	old := personalKey(t)
-	w := newLockedWorld(t, cluster.FeatureLevel, makeMember("alice", old, old), makeLogin("bob", personalKey(t)))
+	w := newLockedWorld(t, makeMember("alice", old, old), makeLogin("bob", personalKey(t)))
 	w.runTwice(modifyPerson("alice", `"remove":true`))
 	if _, err := ops.NewProofKey().PlanLock(w.State(), wire.LockSet{Shared: formatRecipient(old)}, false, w.Now()); err == nil {
 		t.Error("the revoked key is accepted as the unlock key")

@@ -70,12 +70,6 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 		r.Log(fmt.Sprintf(" - INFO: Administrator %s was removed at %s", op.Name, p.Done.Format(time.RFC3339)))
 	}
 
-	undo, err := keepLastUnlockKey(ctx, r, s, after)
-	if err != nil {
-		return nil, err
-	}
-	defer undo()
-
 	if p.NoOp() && !r.DryRun {
 		return repeatAdmin(ctx, r, &op, &p)
 	}

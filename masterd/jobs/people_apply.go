@@ -41,12 +41,6 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	left.Results = append(left.Results, announceLastKeys(r, roles.CompareAccess(s, after, r.Now()))...)
 	warnOfKeptRecipients(r, s, after, finding.GiveAdvice("make sure that the team file does not list the old key").WithCondition("then"))
 
-	undo, err := keepLastUnlockKey(ctx, r, s, after)
-	if err != nil {
-		return nil, err
-	}
-	defer undo()
-
 	switch {
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)

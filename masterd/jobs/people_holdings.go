@@ -33,8 +33,8 @@ func warnOfHoldings(r *engine.Run, command func() (kind string, body any)) {
 // endHoldings ends the holdings that the job's command has left, and names the join tokens and users
 // whose author is not known. next is the state with the command applied.
 //
-// Holdings are left below state.LevelHoldings, and if the job repeats a removal that was made at such a
-// level.
+// Holdings are left only by a removal that was committed below state.LevelHoldings, which the job resumes
+// or repeats.
 func endHoldings(ctx context.Context, r *engine.Run, next *state.State) {
 	left := next.FindHoldings(listEndedPeople(r, next))
 	if len(left.People) == 0 {

@@ -36,7 +36,7 @@ func recordProof(r *engine.Run, op int) remaining.List {
 		r.Log(" - RESULT: Node " + string(name) + " is a master candidate, so it has access to the cluster")
 		return nil
 	}
-	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Scanned: r.Scanned, Secrets: listRemovedSecrets(r, id)})
+	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Scanned: r.Scanned})
 	concernsNode := matchNode(name)
 	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)

@@ -14,10 +14,10 @@ import (
 )
 
 // dropKeptAuthorities makes the service CAs dormant that are in use although the grants file does not name
-// them. A file that drops a CA below feature level state.LevelDormant leaves it so.
+// them. Release 0.10.0 has stored such a CA if a file dropped it below feature level state.LevelDormant.
 func (l *Leader) dropKeptAuthorities(ctx context.Context) {
 	st := l.cfg.Raft.State()
-	if st.FeatureLevel < state.LevelDormant || st.Grants == nil || !st.Grants.Held.IsZero() {
+	if st.Grants == nil || !st.Grants.Held.IsZero() {
 		return
 	}
 	kept := listKeptAuthorities(st.Grants)

@@ -46,7 +46,7 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 			l.removeRecipient(ctx, st, state.Recipient{Name: a.Name, Key: a.Recipient}, "the access of an administrator has expired")
 		}
 	}
-	l.removeRevokedRecipients(ctx, now)
+	l.removeRevokedRecipients(ctx)
 
 	wouldFailAgain := l.locks.wait > 0 && len(st.CA.Old) > 0 && !st.HasRoomForCA()
 	if !st.Lock.On || wouldFailAgain || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
@@ -62,12 +62,12 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 
 // removeRevokedRecipients removes the registered recipient keys that are revoked as logins. The state has
 // such keys if the login was a node's, or was revoked below feature level state.LevelRevokedRecipients.
-func (l *Leader) removeRevokedRecipients(ctx context.Context, now time.Time) {
+func (l *Leader) removeRevokedRecipients(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	revoked, _ := st.SplitRecipients(st.ListRegisteredRecipients())
 	for _, r := range revoked {
 		st = l.cfg.Raft.State() // the removal of one key may have removed the others, too
-		if slices.Contains(st.ListRegisteredRecipients(), r) && !st.NeedsRevokedRecipients(now) {
+		if slices.Contains(st.ListRegisteredRecipients(), r) {
 			l.removeRecipient(ctx, st, r, "an SSH key is revoked as a login")
 		}
 	}

@@ -13,17 +13,14 @@ import (
 )
 
 // TestRecipientRevokedAtEarlierLevel: bob's login was revoked at a level that left it as his recipient key
-// and as the unlock key. The master removes both, unless nobody could unlock without them.
+// and as the unlock key. The master removes both, and keeps them for unlocking if no other key is left.
 func TestRecipientRevokedAtEarlierLevel(t *testing.T) {
 	for _, c := range []struct {
-		level    int
 		hasOther bool
 		want     string
 	}{
-		{state.LevelRevokedRecipients - 1, true, "1 registered, 0 revoked, 0 kept"},
-		{state.LevelRevokedRecipients - 1, false, "2 registered, 2 revoked, 0 kept"},
-		{state.LevelRevokedRecipients, true, "1 registered, 0 revoked, 0 kept"},
-		{state.LevelRevokedRecipients, false, "0 registered, 0 revoked, 2 kept"},
+		{true, "1 registered, 0 revoked, 0 kept"},
+		{false, "0 registered, 0 revoked, 2 kept"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			lab := lockedLab(t)
@@ -35,7 +32,7 @@ func TestRecipientRevokedAtEarlierLevel(t *testing.T) {
 			if !c.hasOther {
 				lab.Do(state.KindAdmin, state.AdminChange{Name: "alice"})
 			}
-			lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: c.level})
+			lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRevokedRecipients})
 
 			r := newReign(t, lab)
 			r.world.up(members(1, 3)...)
@@ -46,7 +43,7 @@ func TestRecipientRevokedAtEarlierLevel(t *testing.T) {
 			registered := s.ListRegisteredRecipients()
 			revoked, _ := s.SplitRecipients(registered)
 			if got := fmt.Sprintf("%d registered, %d revoked, %d kept", len(registered), len(revoked), len(s.Lock.Kept)); got != c.want {
-				t.Errorf("level %d, another key %t: got %s, want %s", s.FeatureLevel, c.hasOther, got, c.want)
+				t.Errorf("another key %t: got %s, want %s", c.hasOther, got, c.want)
 			}
 		})
 	}

@@ -2,36 +2,12 @@ package ops
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 )
-
-// keepDroppedAuthorities protects the keys of the service CAs that the change c drops, at a feature level
-// that has no dormant CAs. It returns a change that keeps these CAs in use, without grants and with
-// manual rotation. If a limit would refuse that change, the result is c, because c may be a revocation.
-func keepDroppedAuthorities(s *state.State, c state.GrantsChange, now time.Time) state.GrantsChange {
-	dropped := listMissingAuthorities(s, c.Config.Authorities)
-	if len(dropped) == 0 || s.FeatureLevel >= state.LevelDormant {
-		return c
-	}
-
-	keeping := c
-	keeping.Config.Authorities = slices.Sorted(slices.Values(slices.Concat(c.Config.Authorities, dropped)))
-	keeping.Config.Renew = map[string]grants.RenewMode{}
-	maps.Copy(keeping.Config.Renew, c.Config.Renew)
-	for _, name := range dropped {
-		keeping.Config.Renew[name] = grants.RenewManual
-	}
-
-	if _, err := GrantsApply.MakeCommand(keeping).Simulate(s, now); err != nil {
-		return c
-	}
-	return keeping
-}
 
 // listMissingAuthorities returns the service CAs that are in use in s and that are not among names.
 func listMissingAuthorities(s *state.State, names []string) []string {
@@ -64,13 +40,9 @@ func describeAuthorityChanges(s, next *state.State) (messages []string) {
 
 // describeDropped says what has become, in s, of the named service CA, which the grants file has dropped.
 func describeDropped(s *state.State, name string) string {
-	switch {
-	case s.Grants.FindDormant(name) != nil:
+	if s.Grants.FindDormant(name) != nil {
 		return fmt.Sprintf("It stays dormant for %d days, and then is deleted with its key. Until then, a file with [authority.%s] gets it back",
 			state.DormantTime/(24*time.Hour), name)
-	case s.Grants.Authority(name) != nil:
-		return fmt.Sprintf("It is kept without grants, so that its key is not lost, and becomes dormant at feature level %d",
-			state.LevelDormant)
 	}
 	return "This deletes it with its key, which only a backup can bring back"
 }

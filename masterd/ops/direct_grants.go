@@ -89,7 +89,6 @@ func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange
 	if c.New, err = generateRoots(s, c.Config.Authorities, now); err != nil {
 		return GrantsChange{}, err
 	}
-	c = keepDroppedAuthorities(s, c, now)
 
 	made := s.Grants != nil && s.Grants.Held.IsZero() && s.GrantsText() == req.Text && reflect.DeepEqual(c.Config, s.Grants.Config)
 	if req.Was != "" && !made {
@@ -116,12 +115,6 @@ func parseGrants(s *state.State, text string) (*grants.Config, error) {
 		}
 		return n.Name, true
 	})
-
-	for _, g := range config.Grants {
-		if g.Certificate != nil && s.FeatureLevel < grants.LevelVariables {
-			g.Certificate.KeepsVariables = false
-		}
-	}
 	return config, nil
 }
 

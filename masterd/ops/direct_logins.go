@@ -74,7 +74,7 @@ func CheckAdminRemoval(s *state.State, req AdminRequest, now time.Time) error {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}
-	_, err := SimulateCommand(roles.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
+	_, err := SimulateCommand(s, state.KindAdmin, state.AdminChange{Name: req.Name}, now)
 	return err
 }
 
@@ -82,10 +82,7 @@ func CheckAdminRemoval(s *state.State, req AdminRequest, now time.Time) error {
 // the user must exist and keeps the current password. person is who requests the change, or "" if that
 // is not known.
 func PlanUser(s *state.State, name string, req wire.UserSet, person string) (Command, error) {
-	change := state.RAPIUserChange{Name: name, Permission: req.Permission, Hash: cluster.NewSecret(req.Hash)}
-	if s.FeatureLevel >= state.LevelHoldings {
-		change.SetBy = person
-	}
+	change := state.RAPIUserChange{Name: name, Permission: req.Permission, Hash: cluster.NewSecret(req.Hash), SetBy: person}
 
 	switch u := s.RAPI.User(name); {
 	case len(req.Hash) == 0 && u == nil:

@@ -25,12 +25,7 @@ func describeNarrowed(s, next *state.State, now time.Time) (warnings []string) {
 		}
 	}
 
-	outcome := "gnt-cluster remaining lists them, and they are revoked when their service is confirmed to use the new one"
-	if next.FeatureLevel < state.LevelNarrowed {
-		outcome = fmt.Sprintf("Below feature level %d they stay valid until they expire, and are not listed. To revoke them, rename the grant",
-			state.LevelNarrowed)
-	}
-
+	const outcome = "gnt-cluster remaining lists them, and they are revoked when their service is confirmed to use the new one"
 	for _, grant := range slices.Sorted(maps.Keys(taken)) {
 		rights := safetext.JoinItems(grants.DescribeRights(taken[grant]), maxTakenShown, ", ")
 		warnings = append(warnings, fmt.Sprintf("grant %s: the earlier certificates still have %s. %s", grant, rights, outcome))

@@ -37,20 +37,11 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 }
 
 // findVariables returns a warning for each grant whose certificate subject contains a variable, such as
-// ${name}, which is most likely a misspelled template. It warns of a variable in a file only while the
-// cluster may have nodes that expand it.
+// ${name}, which is most likely a misspelled template.
 func findVariables(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
 		if g.Certificate != nil && g.Certificate.HasVariable() {
 			out = append(out, fmt.Sprintf("grant %s: to put the holder's name into the subject, write {name}, not ${name}", g.Name))
-		}
-
-		v := s.Grants.Value(state.ValueFile, g.File)
-		mayBeExpanded := v != nil && !g.Verbatim && s.FeatureLevel < grants.LevelVariables
-		if mayBeExpanded && grants.HasVariable(string(v.Content.Reveal()[grants.SaltSize:])) {
-			out = append(out,
-				fmt.Sprintf("grant %s: nodes with a release before 0.10.0 replace the placeholder after $ in the file %s. "+
-					"Upgrade them, or add templates = false to the grant", g.Name, g.File))
 		}
 	}
 	return out

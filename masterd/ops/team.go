@@ -115,7 +115,6 @@ const teamReserve = 64 << 10
 // checkTeamCommand returns an error if the state would refuse the given change, or if the change is too
 // large for one raft entry.
 func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
-	s = roles.AssumeStandIn(s, roles.PreviewPeople(s, change, now))
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
 	encoded, _ := state.EncodeCommand(c) // Propose has already checked the encoding
 	if len(encoded) > state.MaxCommand-teamReserve || (cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve) {

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 )
 
 // wantWarning applies text, first as a dry run, and checks that both plans have the given warning.
@@ -21,18 +20,11 @@ func (b *bench) wantWarning(text, want string) {
 	}
 }
 
-// TestDroppedAuthorityKeepsItsKey: the CA is dropped below the level of dormant CAs, and again at it.
 func TestDroppedAuthorityKeepsItsKey(t *testing.T) {
 	b := newGrantsBench(t)
 	b.put(wire.GrantsPut{Text: described3})
 	root := b.state().Grants.Authority("services").Roots[0].Cert
 
-	b.wantWarning("# none\n", "It is kept without grants")
-	if mode := b.state().Grants.Config.ResolveRenewMode("services"); mode != grants.RenewManual {
-		t.Errorf("the rotation of the CA is %s, so a demotion would replace its key", mode)
-	}
-
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelDormant})
 	b.wantWarning("# none\n", "It stays dormant for 30 days")
 	var shown wire.Grants
 	if b.want("GET", "/2/grants", "", &shown); len(shown.Authorities) > 0 {
@@ -45,7 +37,7 @@ func TestDroppedAuthorityKeepsItsKey(t *testing.T) {
 	}
 }
 
-// TestDroppedAuthorityRefusesNoFile: without dormant CAs, there is no room to keep the CA.
+// TestDroppedAuthorityRefusesNoFile: a dormant CA does not count towards the limit of the file.
 func TestDroppedAuthorityRefusesNoFile(t *testing.T) {
 	b := newGrantsBench(t)
 	b.put(wire.GrantsPut{Text: described3})
@@ -54,21 +46,14 @@ func TestDroppedAuthorityRefusesNoFile(t *testing.T) {
 	for i := range grants.MaxAuthorities {
 		fmt.Fprintf(&full, "[authority.ca%d]\n", i)
 	}
-	b.wantWarning(full.String(), "This deletes it with its key")
+	b.wantWarning(full.String(), "It stays dormant for 30 days")
 }
 
-// TestVariableInSubjectNeedsItsLevel: a node of an earlier release would refuse the literal subject.
-func TestVariableInSubjectNeedsItsLevel(t *testing.T) {
-	const text = "[authority.ca]\n[grant.x]\nto = ['all']\ncertificate = 'ca'\ncommon_name = '${name}'\n"
-	for level, want := range map[int]string{grants.LevelVariables - 1: "$db", grants.LevelVariables: "${name}"} {
-		b := newGrantsBench(t)
-		if level > b.state().FeatureLevel {
-			b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: level})
-		}
-		b.wantWarning(text, "write {name}, not ${name}")
+func TestVariableInSubjectIsKept(t *testing.T) {
+	b := newGrantsBench(t)
+	b.wantWarning("[authority.ca]\n[grant.x]\nto = ['all']\ncertificate = 'ca'\ncommon_name = '${name}'\n", "write {name}, not ${name}")
 
-		if got := b.state().Grants.Config.Grant("x").Certificate.ResolveSubject("db").CommonName; got != want {
-			t.Errorf("level %d: the common name is %q, want %q", level, got, want)
-		}
+	if got := b.state().Grants.Config.Grant("x").Certificate.ResolveSubject("db").CommonName; got != "${name}" {
+		t.Errorf("the common name is %q, want ${name}", got)
 	}
 }

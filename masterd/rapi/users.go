@@ -1,7 +1,6 @@
 package rapi
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 
@@ -72,8 +71,8 @@ func (a *api) removeUser(r *http.Request) (any, error) {
 
 // changeLogin commits c, a change of an API user or an administrator's certificate, without a job.
 // subject is the actor name of that user or certificate. If the change lowers the subject's permission,
-// changeLogin cancels the subject's waiting jobs. It also ends the holdings that depend on what the change
-// takes away, and returns a list of both.
+// changeLogin cancels the subject's waiting jobs. It returns these jobs, and the nodes whose unexpired join
+// tokens the change has revoked.
 func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, error) {
 	before, err := a.b.State()
 	if err != nil {
@@ -96,32 +95,16 @@ func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, 
 	if !after.LookUpPermission(subject).Allows(had) {
 		out.IDs = append(out.IDs, a.cancelJobs(r, after.ListWaitingJobs(subject))...)
 	}
-	out.Tokens, err = a.endHoldings(r, state.FindEndedHoldings(before, after), after)
-	if err != nil || len(out.IDs)+len(out.Tokens) == 0 {
-		return nil, err
+	for _, t := range state.FindEndedHoldings(before, after).Tokens {
+		if a.now().Before(t.Expires) {
+			out.Tokens = append(out.Tokens, t.Name)
+		}
+	}
+
+	if len(out.IDs)+len(out.Tokens) == 0 {
+		return nil, nil
 	}
 	return out, nil
-}
-
-// endHoldings ends what s still has of the given holdings, which is all of them below
-// state.LevelHoldings. It returns the nodes whose join tokens had not expired.
-func (a *api) endHoldings(r *http.Request, ended state.Holdings, s *state.State) (nodes []cluster.Name, err error) {
-	for _, u := range ended.Users {
-		if s.RAPI.User(u.Name) != nil {
-			err = errors.Join(err, a.commitCommand(r, ops.UserRemove.MakeCommand(state.RAPIUserChange{Name: u.Name})))
-		}
-	}
-
-	for _, t := range ended.Tokens {
-		if s.JoinTokens[t.ID].State == t.State {
-			_, failed := runCall(a, r, ops.JoinTokenRevoke, t.ID, a.commitJoinTokenRevocation)
-			err = errors.Join(err, failed)
-		}
-		if a.now().Before(t.Expires) {
-			nodes = append(nodes, t.Name)
-		}
-	}
-	return nodes, err
 }
 
 // describeEndedAccess returns findings about the people whose access has ended since the state before:

@@ -28,15 +28,11 @@ func isRevokedLogin(s *state.State, recipient string) bool {
 }
 
 // chooseFallback returns the recipient key to store for a person whose key in the state after is revoked
-// as a login. That is normally none. But the person keeps the present key if the candidates could not be
-// unlocked without it, because the change would otherwise be refused.
+// as a login. That is normally none. But the person keeps the present key if that one is not revoked and
+// the candidates could not be unlocked without it, because the change would otherwise be refused.
 func chooseFallback(after *state.State, present string, now time.Time) string {
 	isNeeded := after.Lock.On && !after.HasValidRecipient(now)
-	if isRevokedLogin(after, present) {
-		isNeeded = after.NeedsRevokedRecipients(now)
-	}
-
-	if !isNeeded {
+	if !isNeeded || isRevokedLogin(after, present) {
 		return ""
 	}
 	return present
@@ -51,10 +47,9 @@ func (p *AdminPlan) dropRevokedRecipients(s *state.State, r AdminRequest, now ti
 		people = append(people, *p.Next)
 	}
 	after := assumePeople(s, people)
-	mustStay := after.NeedsRevokedRecipients(now)
 
 	for _, other := range s.ListRegisteredRecipients() {
-		if other.Name != r.Name && p.revokesLogin(other.Key) && !mustStay {
+		if other.Name != r.Name && p.revokesLogin(other.Key) {
 			p.takesRecipient = true
 			p.Messages = append(p.Messages, warnOfRevokedRecipient(other.Name))
 		}
@@ -138,7 +133,7 @@ func (t *teamPlanner) omitRevokedRecipient(p *teamfile.Person, present teamfile.
 // key.
 func (t *teamPlanner) markRevokedUnlockKey() {
 	unlockKey := state.Recipient{Name: state.SharedRecipient, Key: t.s.Lock.Shared}
-	if !slices.Contains(t.revoked, unlockKey) || t.assumed.NeedsRevokedRecipients(t.now) {
+	if !slices.Contains(t.revoked, unlockKey) {
 		return
 	}
 

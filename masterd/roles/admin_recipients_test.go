@@ -13,9 +13,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// TestRevokedRecipientBelowItsLevel: the plan drops the key itself, unless it is the last one that can
-// unlock. Then it stays registered, and no backup is encrypted to it.
-func TestRevokedRecipientBelowItsLevel(t *testing.T) {
+// TestRevokedRecipientIsDropped: the plan drops the key. If it is the last one that can unlock, the state
+// keeps it for that, and no backup is encrypted to it.
+func TestRevokedRecipientIsDropped(t *testing.T) {
 	generate := func() cluster.SSHKey {
 		_, key, err := sshkeys.Generate(cluster.DefaultSSHKey, "test")
 		if err != nil {
@@ -29,12 +29,12 @@ func TestRevokedRecipientBelowItsLevel(t *testing.T) {
 
 	for _, locks := range []bool{false, true} {
 		l := statetest.New(t)
-		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRevokedRecipients - 1})
+		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRevokedRecipients})
 		l.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{old}, Recipient: recipient}})
 		l.Do(state.KindLock, state.LockChange{On: &locks})
 
 		one, err := roles.PlanAdmin(l.S, roles.AdminRequest{Name: "alice", RemoveSSH: []string{"all"}, Force: true}, false, l.Now)
-		if err != nil || (one.Next.Recipient != "") != locks {
+		if err != nil || one.Next.Recipient != "" {
 			t.Fatalf("autolock %t: the plan is %+v, and the error %v", locks, one.Next, err)
 		}
 
@@ -43,8 +43,8 @@ func TestRevokedRecipientBelowItsLevel(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.Do(state.KindAdmins, team.MakeCommand(l.S))
-		if got := l.S.Admin("alice").Recipient; (got != "") != locks {
-			t.Errorf("autolock %t: the recipient key is %q", locks, got)
+		if got := l.S.Admin("alice").Recipient; got != "" || (len(l.S.Lock.Kept) > 0) != locks {
+			t.Errorf("autolock %t: the recipient key is %q, and %v are kept", locks, got, l.S.Lock.Kept)
 		}
 		if to, err := backup.Administrators(l.S, l.Now); err == nil {
 			t.Errorf("autolock %t: a backup is encrypted to %q, want an error", locks, to.Names)

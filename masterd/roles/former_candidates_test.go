@@ -12,10 +12,10 @@ import (
 
 // recoverOnFirst returns a cluster that was recovered on node 1. Node 2 was a candidate until then, and
 // node 3 had been set offline as a candidate.
-func recoverOnFirst(t *testing.T, level int) *statetest.Lab {
+func recoverOnFirst(t *testing.T) *statetest.Lab {
 	t.Helper()
 	l := statetest.New(t)
-	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: level})
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelAwaitedPromotion})
 	for i := 2; i <= 3; i++ {
 		l.Add(i)
 		l.Promote(i)
@@ -48,33 +48,31 @@ func TestG3FormerCandidateIsNotPromotedInPassing(t *testing.T) {
 		"a flag that is not a role":  {2, []roles.Modify{{VMCapable: no}}},
 		"offline before, and online": {3, []roles.Modify{{Offline: no}}},
 	} {
-		for _, level := range []int{state.LevelAwaitedPromotion - 1, state.LevelAwaitedPromotion} {
-			l := recoverOnFirst(t, level)
-			id := statetest.ID(c.node)
-			for _, req := range c.requests {
-				req.Node = id.String()
-				p, err := roles.PlanModify(l.S, req)
-				if err != nil || p.Promotes() {
-					t.Fatalf("%s, level %d: got %+v, %v; want no promotion", name, level, p, err)
-				}
-				l.Do(state.KindNodeChange, p.Change(nil))
+		l := recoverOnFirst(t)
+		id := statetest.ID(c.node)
+		for _, req := range c.requests {
+			req.Node = id.String()
+			p, err := roles.PlanModify(l.S, req)
+			if err != nil || p.Promotes() {
+				t.Fatalf("%s: got %+v, %v; want no promotion", name, p, err)
 			}
+			l.Do(state.KindNodeChange, p.Change(nil))
+		}
 
-			if chosen, _ := roles.PlanPool(l.S); len(chosen) > 0 {
-				t.Errorf("%s, level %d: the pool is filled with %v", name, level, chosen)
-			}
-			if p, err := roles.PlanJoin(l.S, id); err != nil || p.Promotes() {
-				t.Errorf("%s, level %d: a join plans %+v, %v", name, level, p, err)
-			}
-			if p, err := roles.PlanModify(l.S, roles.Modify{Node: id.String(), MasterCandidate: yes}); err != nil || !p.Promotes() {
-				t.Errorf("%s, level %d: the administrator's promotion plans %+v, %v", name, level, p, err)
-			}
+		if chosen, _ := roles.PlanPool(l.S); len(chosen) > 0 {
+			t.Errorf("%s: the pool is filled with %v", name, chosen)
+		}
+		if p, err := roles.PlanJoin(l.S, id); err != nil || p.Promotes() {
+			t.Errorf("%s: a join plans %+v, %v", name, p, err)
+		}
+		if p, err := roles.PlanModify(l.S, roles.Modify{Node: id.String(), MasterCandidate: yes}); err != nil || !p.Promotes() {
+			t.Errorf("%s: the administrator's promotion plans %+v, %v", name, p, err)
 		}
 	}
 }
 
 func TestFormerCandidateKeepsWaitingAfterAnUnrelatedChange(t *testing.T) {
-	l := recoverOnFirst(t, state.LevelAwaitedPromotion)
+	l := recoverOnFirst(t)
 	p, err := roles.PlanModify(l.S, roles.Modify{Node: statetest.ID(2).String(), VMCapable: new(false)})
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package roles
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -31,16 +30,7 @@ func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.S
 	names := c.ListNames()
 	next.Admins = append(slices.DeleteFunc(slices.Clone(s.Admins), func(a state.Admin) bool { return slices.Contains(names, a.Name) }), c.Set...)
 	next.RAPI.Admins = slices.DeleteFunc(slices.Clone(s.RAPI.Admins), func(a state.RAPIAdmin) bool { return slices.Contains(c.Remove, a.Name) })
-	next.Lock.Shared = cmp.Or(next.Lock.Shared, next.FindStandInUnlockKey(s, now))
 	return next.DropRevokedRecipients(s, now)
-}
-
-// AssumeStandIn returns the state s to which a job applies the change with the preview after. It differs
-// from s if the job first commits the result of State.FindStandInUnlockKey.
-func AssumeStandIn(s, after *state.State) *state.State {
-	with := *s
-	with.Lock.Shared = cmp.Or(s.Lock.Shared, after.Lock.Shared)
-	return &with
 }
 
 // PreviewPerson returns a copy of s, for use with Compare, in which the named person has the given

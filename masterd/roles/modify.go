@@ -339,9 +339,7 @@ func (m *modification) planEndOfWait(p *Plan) {
 		return
 	}
 
-	changesRole := p.NewFlags.Offline || p.NewFlags.Drained || !p.NewFlags.MasterCapable
-	changesNode := p.NewFlags != p.OldFlags || p.Held != nil
-	endsWait := changesRole || (changesNode && m.s.FeatureLevel < state.LevelAwaitedPromotion)
+	endsWait := p.NewFlags.Offline || p.NewFlags.Drained || !p.NewFlags.MasterCapable
 	if endsWait && p.StaysOut == nil {
 		p.StaysOut = new(true)
 		p.Messages = append(p.Messages, info("Node %s was a candidate before the recovery, "+

@@ -142,18 +142,6 @@ func (s *State) NeedsRevokedRecipients(now time.Time) bool {
 	return s.FeatureLevel < LevelRevokedRecipients && s.Lock.On && !s.HasValidRecipient(now)
 }
 
-// FindStandInUnlockKey returns the key that must be made the unlock key before the change of people that
-// turns the state before into s, or "" if there is none. It is a recipient key that is revoked as a login,
-// and that the change takes out of a person's record although NeedsRevokedRecipients is true.
-func (s *State) FindStandInUnlockKey(before *State, now time.Time) string {
-	stay, _ := s.SplitRecipients(s.ListRegisteredRecipients())
-	revoked, _ := s.SplitRecipients(before.ListRegisteredRecipients())
-	if len(stay) > 0 || len(revoked) == 0 || !s.NeedsRevokedRecipients(now) {
-		return ""
-	}
-	return revoked[0].Key
-}
-
 // DropRevokedRecipients returns a copy of s in which no registered recipient key is revoked as a login.
 // s must be the result of a change of people or of autolock to the state before. If no valid key is left
 // to unlock the candidates, the revoked keys that unlocked them before go into Lock.Kept. Below feature

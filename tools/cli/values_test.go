@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -106,24 +105,18 @@ func TestValuesAreStoredWhole(t *testing.T) {
 	}
 }
 
-// TestVariablesInFiles: whichever comes last, the file or its grant, warns of ${name} while
-// nodes may run a release that expands it.
+// TestVariablesInFiles: no node expands ${name}, so neither the file nor its grant warns of it.
 func TestVariablesInFiles(t *testing.T) {
 	m := granting(t)
 	const grant = "[grant.tool]\nto = [\"all\"]\nfile = \"script\"\n"
 	m.want(Cluster, "grants", "apply", file(t, grant))
 	for _, args := range [][]string{{"file", "set", "script", file(t, "echo ${name}")}, {"grants", "apply", file(t, grant+"# once more")}} {
-		if r := m.script(Cluster, args...); r.code != ExitOK || !strings.Contains(r.err, "add templates = false") {
+		if r := m.script(Cluster, args...); r.code != ExitOK || r.err != "" {
 			t.Errorf("%s: %+v", args[0], r)
 		}
 	}
 	verbatim := file(t, grant+"templates = false")
 	if r := m.script(Cluster, "grants", "apply", verbatim); r.code != ExitOK || r.err != "" || !strings.Contains(r.out, "~tool") {
 		t.Errorf("%+v", r)
-	}
-
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
-	if r := m.script(Cluster, "grants", "apply", file(t, grant)); r.code != ExitOK || r.err != "" {
-		t.Errorf("all nodes leave variables alone: %+v", r)
 	}
 }
