@@ -7,7 +7,7 @@ import (
 
 // The methods of noded for a node that has more SSH keys than a reply can list. They answer like
 // MethodAccess and MethodRootKeys, but list the keys that the request names before all others. The master
-// calls them from feature level 14 on, and only after a truncated reply.
+// calls them only after a truncated reply.
 var (
 	MethodAccessSought = Method{
 		Name:     "access-sought",

@@ -47,10 +47,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 
 	c.RootKeys = SelectUnstored(in.State, in.RootKeys)
 	c.Secrets = in.listEndedSecretUses()
-	if in.State.FeatureLevel >= remaining.LevelUses {
-		uses := in.listNewUses()
-		c.Uses = uses[:min(len(uses), maxUsesAtOnce)]
-	}
+	uses := in.listNewUses()
+	c.Uses = uses[:min(len(uses), maxUsesAtOnce)]
 	return c, len(c.Uses)+len(c.Secrets)+len(c.ReportedAccess)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 

@@ -14,9 +14,6 @@ import (
 // looking for, and the node lists their lines first. Such a report proves the absence only of the keys
 // that the request has named.
 
-// LevelSought is the lowest feature level at which the master names these keys.
-const LevelSought = 14
-
 // ListSoughtKeys returns the keys that the master looks for on a node whose report is truncated.
 //
 // The revoked keys include those with a future expiry date, and the own keys of machines that have lost

@@ -18,7 +18,7 @@ func (w *world) reportSought(sought *rpc.SoughtKeys, r rpc.AccessReport) {
 }
 
 func TestListSoughtKeys(t *testing.T) {
-	w := newWorld(t, LevelSought)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	w.give("carol", func(a *state.Admin) { a.Until = w.Now.Add(day) })
 	candidate := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
@@ -58,7 +58,7 @@ func TestTruncatedReportProvesOnlySoughtKeys(t *testing.T) {
 		"not named":                 {&rpc.SoughtKeys{Revoked: []string{"another"}}, false, false},
 		"ordinary request":          {nil, false, false},
 	} {
-		w := newWorld(t, LevelSought)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
 		w.hear(1, 2, 3)
 		isUnchecked := func(g gap) bool {
@@ -84,7 +84,7 @@ func TestTruncatedReportProvesOnlySoughtKeys(t *testing.T) {
 
 // TestTruncationClosesNoSighting: a line that was seen is not gone merely because a full list omits it.
 func TestTruncationClosesNoSighting(t *testing.T) {
-	w := newWorld(t, LevelSought)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	w.hear(1, 2, 3)
 	w.report(4, rpc.AccessReport{Search: &rpc.KeySearch{

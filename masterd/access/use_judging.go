@@ -31,8 +31,8 @@ type FetchedLogins struct {
 // Judged is the master's verdict on the logins that it last fetched from a node.
 //
 // The node keeps a login until a request names a position at or after it. The master sends such a position
-// only if the login was harmless or is stored in the state. So no use is lost if the master fails, and below
-// remaining.LevelUses the node keeps the uses in place of the state.
+// only if the login was harmless or is stored in the state. So no use is lost if the master fails, or is
+// parked and stores nothing.
 type Judged struct {
 	state.NewUses
 

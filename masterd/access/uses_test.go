@@ -448,7 +448,7 @@ func TestUndecidedLoginIsReportedForAWeek(t *testing.T) {
 }
 
 // Whenever the master fetches, stores or fails, it counts each login since the last dismissal once. That
-// also holds at the level below, where the node keeps the logins.
+// also holds at the level below, where the parked master stores nothing, and the node keeps the logins.
 func TestEachUseIsCountedOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newLoginWorld(t, rapid.IntRange(remaining.LevelUses-1, remaining.LevelUses).Draw(t, "level"))
@@ -457,12 +457,17 @@ func TestEachUseIsCountedOnce(t *testing.T) {
 
 		var want int64
 		var delayed state.RevocationsConfirm
+		unlessParked := func(do func()) {
+			if m.S.FeatureLevel >= remaining.LevelUses {
+				do()
+			}
+		}
 		t.Repeat(map[string]func(*rapid.T){
 			"use":          func(*rapid.T) { m.logIn(time.Second, makeFingerprint("bob")); want++ },
 			"other login":  func(*rapid.T) { m.logIn(time.Second, makeFingerprint("alice")) },
 			"fetch":        func(*rapid.T) { m.answer() },
-			"store":        func(*rapid.T) { m.confirm() },
-			"plan":         func(*rapid.T) { delayed, _ = m.planConfirmation() },
+			"store":        func(*rapid.T) { unlessParked(func() { m.confirm() }) },
+			"plan":         func(*rapid.T) { unlessParked(func() { delayed, _ = m.planConfirmation() }) },
 			"commit later": func(*rapid.T) { m.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{Uses: delayed.Uses}) },
 			"failover":     func(*rapid.T) { m.changeMaster() },
 			"reboot":       func(*rapid.T) { m.reboot(time.Minute) },
@@ -473,7 +478,7 @@ func TestEachUseIsCountedOnce(t *testing.T) {
 			},
 			"dismiss": func(*rapid.T) {
 				m.answer()
-				m.confirm()
+				unlessParked(func() { m.confirm() })
 				delayed = state.RevocationsConfirm{}
 				for _, e := range m.listUses() {
 					m.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: append(e.Parts, e.ID)})

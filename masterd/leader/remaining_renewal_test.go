@@ -44,7 +44,7 @@ func TestG4ReportsAreRenewedWithoutReaders(t *testing.T) {
 		"idle node":         {true, 40, steady, 11, 13},
 		"a change a beacon": {true, 40, rising, 89, 91},
 		"hostile node":      {true, 1, rising, 1, hour / 10},
-		"release 0.9.0":     {true, 40, func(int) uint64 { return 0 }, 70, 81},
+		"no counter":        {true, 40, func(int) uint64 { return 0 }, 70, 81},
 		"long lease":        {true, 1200, steady, 70, 81},
 		"nothing revoked":   {false, 40, rising, 0, 0},
 	} {

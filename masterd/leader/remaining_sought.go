@@ -22,17 +22,13 @@ type soughtCache struct {
 }
 
 // listSoughtKeys returns the keys to name to a node with a truncated reply. The keys are those of the
-// current state, and must not be modified. They are nil if the cluster cannot send them.
+// current state, and must not be modified.
 func (l *Leader) listSoughtKeys() *rpc.SoughtKeys {
 	c := &l.access.sought
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	st := l.cfg.Raft.State()
-	if st.FeatureLevel < access.LevelSought {
-		return nil
-	}
-
 	if c.state != st {
 		c.state = st
 		c.keys = access.ListSoughtKeys(l.observeAccess())
@@ -67,10 +63,6 @@ func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search rp
 
 func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search rpc.AccessQuery) (_ fetchedReport, ok bool) {
 	keys := l.listSoughtKeys()
-	if keys == nil {
-		return fetchedReport{}, false
-	}
-
 	request := rpc.AccessSoughtRequest{SoughtKeys: *keys, Again: search.Again, Offer: search.Keys, IsProof: search.IsProof}
 	reply, err := l.cfg.Nodes.SeekInReport(ctx, node, request)
 	return fetchedReport{AccessReport: reply, sought: keys}, err == nil
@@ -84,11 +76,7 @@ func (l *Leader) FetchRootKeys(ctx context.Context, node cluster.NodeID) (rpc.Ro
 		return ordinary, err
 	}
 
-	keys := l.listSoughtKeys()
-	if keys == nil {
-		return ordinary, nil
-	}
-	reply, err := l.cfg.Nodes.SeekInRootKeys(ctx, node, *keys)
+	reply, err := l.cfg.Nodes.SeekInRootKeys(ctx, node, *l.listSoughtKeys())
 	if err != nil {
 		return ordinary, nil // its problems say that it is truncated
 	}
