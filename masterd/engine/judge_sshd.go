@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"rolekey/cluster"
@@ -16,18 +15,12 @@ const (
 	notReadyPause = 50 * time.Millisecond
 )
 
-// errCannotJudge stands for the answer of release 0.9.0, which lacks the call.
-var errCannotJudge = errors.New("it runs an older release, which cannot tell")
-
 // JudgeSSHD asks a node whether its sshd would refuse the keys in req. After an error, that is not known.
 func (r *Run) JudgeSSHD(ctx context.Context, node cluster.NodeID, req rpc.SSHJudgeRequest) (reply rpc.SSHJudgeReply, err error) {
 	err = RetryWhile(ctx, notReadyLimit, notReadyPause, IsNotReady, func() (err error) {
 		reply, err = r.Master.SSHJudge(ctx, node, req)
 		return err
 	})
-	if cluster.CodeOf(err) == cluster.CodeNotFound {
-		return reply, errCannotJudge
-	}
 
 	reply.KeyType = reply.KeyType.LimitSize()
 	return reply, err

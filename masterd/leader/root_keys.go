@@ -54,7 +54,7 @@ type rootKeyWatch struct {
 type rootKeyRequest struct {
 	rootKeyTrigger
 	began   time.Time
-	pause   time.Duration // delay until the next request; 0 if the node's release lacks this call
+	pause   time.Duration // delay until the next request; set when the request ends
 	running bool
 }
 
@@ -185,7 +185,7 @@ func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
 	for id, n := range st.Nodes {
 		o, answers := l.findRootKeyTrigger(n)
 		last, asked := w.requests[id]
-		isOld := last.pause > 0 && now.Sub(last.began).Abs() >= max(last.pause, computeMinPollInterval(len(st.Nodes)))
+		isOld := now.Sub(last.began).Abs() >= max(last.pause, computeMinPollInterval(len(st.Nodes)))
 		if answers && !last.running && (!asked || last.rootKeyTrigger != o || isOld) {
 			w.requests[id] = rootKeyRequest{rootKeyTrigger: o, began: now, running: true}
 			due = append(due, id)
@@ -213,10 +213,8 @@ func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
 	defer w.mu.Unlock()
 	r := w.requests[id]
 	r.running = false
-	switch {
-	case err == nil:
-		r.pause = rootKeysInterval
-	case cluster.CodeOf(err) != cluster.CodeNotFound:
+	r.pause = rootKeysInterval
+	if err != nil {
 		r.pause = rootKeysRetry
 	}
 	w.requests[id] = r

@@ -100,7 +100,7 @@ const maxReason = 200
 // describeFailure returns the finding for a node whose call has failed with err.
 func describeFailure(n *state.Node, err error) finding.Finding {
 	switch cluster.CodeOf(err) {
-	case cluster.CodeNotFound, cluster.CodeTooOld:
+	case cluster.CodeTooOld:
 		return describeMissing(n, "", "the installed release cannot search them",
 			finding.GiveAdvice("upgrade rolekey there, or read the files in /var/log/rolekey there"))
 	case cluster.CodeBusy:

@@ -91,15 +91,15 @@ func TestFailedNodeIsNamedAndOthersAnswer(t *testing.T) {
 		err   error
 		want  string // a part of the finding's text
 	}{
-		"previous release": {err: cluster.Errorf(cluster.CodeNotFound, "no such call"), want: "release"},
-		"too old":          {err: cluster.Errorf(cluster.CodeTooOld, "too old"), want: "release"},
-		"busy":             {err: cluster.Errorf(cluster.CodeBusy, "busy"), want: "busy"},
-		"long error":       {err: errors.New(strings.Repeat("x", 60000)), want: "no usable answer"},
-		"empty":            {reply: "", want: "no usable answer"},
-		"no JSON":          {reply: "<html>\n", want: "no usable answer"},
-		"cut off":          {reply: "{}\n" + event + event[:20], want: "no usable answer"},
-		"many events":      {reply: "{}\n" + strings.Repeat("0\n", auditsearch.MaxLimit+1), want: "no usable answer"},
-		"many gaps":        {reply: `{"gaps":[{}` + strings.Repeat(",{}", 1<<20) + "]}\n", want: "no usable answer"},
+		"unknown call": {err: cluster.Errorf(cluster.CodeNotFound, "no such call"), want: "no usable answer"},
+		"too old":      {err: cluster.Errorf(cluster.CodeTooOld, "too old"), want: "release"},
+		"busy":         {err: cluster.Errorf(cluster.CodeBusy, "busy"), want: "busy"},
+		"long error":   {err: errors.New(strings.Repeat("x", 60000)), want: "no usable answer"},
+		"empty":        {reply: "", want: "no usable answer"},
+		"no JSON":      {reply: "<html>\n", want: "no usable answer"},
+		"cut off":      {reply: "{}\n" + event + event[:20], want: "no usable answer"},
+		"many events":  {reply: "{}\n" + strings.Repeat("0\n", auditsearch.MaxLimit+1), want: "no usable answer"},
+		"many gaps":    {reply: `{"gaps":[{}` + strings.Repeat(",{}", 1<<20) + "]}\n", want: "no usable answer"},
 	} {
 		got := newLab(2, func(ctx context.Context, node int) (io.Reader, error) {
 			if node == 0 {

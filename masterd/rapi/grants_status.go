@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
@@ -81,8 +80,6 @@ func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node,
 		case errors.As(err, &dial):
 			// Report only the cause, without the node's addresses that the full error lists.
 			out.Error = "it does not answer: " + dial.Err.Error()
-		case cluster.CodeOf(err) == cluster.CodeNotFound:
-			out.Error = "its release knows no grants; upgrade it"
 		case errors.Is(err, context.DeadlineExceeded):
 			out.Error = "it does not answer"
 		}

@@ -67,8 +67,6 @@ type nodeKeys struct {
 func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
 	problems := reply.Problems
 	switch {
-	case cluster.CodeOf(err) == cluster.CodeNotFound:
-		problems = []string{"its release cannot list its keys; upgrade it"}
 	case err != nil:
 		problems = []string{strings.TrimPrefix(err.Error(), string(node)+": ")}
 	case reply.Omitted > 0:

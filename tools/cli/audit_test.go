@@ -37,9 +37,8 @@ func newAuditMachine(t *testing.T, search http.HandlerFunc) *machine {
 
 	mux := http.NewServeMux()
 	mux.Handle("/2/audit/", search)
-	mux.Handle("/2/nodes/", refuseWith(cluster.CodeNotFound))
 	mux.Handle("/2/nodes", answerWith("[]"))
-	mux.Handle("/2/info", answerWith(`{"rolekey":{"feature_level":13}}`))
+	mux.Handle("/2/info", answerWith(`{"rolekey":{"feature_level":14}}`))
 	rapitest.ServeUnix(t, m.at.MasterdSock(), mux)
 	return m
 }
@@ -114,11 +113,9 @@ func TestAuditExplainsMistakes(t *testing.T) {
 		"--since yesterday":        "such as 12h or 7d",
 		"--since 1d --until 2d":    "--since must be earlier",
 		"--json -o time":           "does not work with -o",
-		"--node node9":             "Node 'node9' not known",
+		"--node node9":             "refused with not_found",
 		"access":                   "--on DATE",
 		"access --on 1.3.2020":     "--on DATE",
-		"--limit 1":                "older release",
-		"access --on 2020-03-01":   "older release",
 		"--request 5f0c --since 1": "such as 12h or 7d",
 	} {
 		m.fail(ExitFailed, says, Cluster, strings.Fields("audit "+args)...)

@@ -59,7 +59,7 @@ var Topics = []Topic{
 		"last-recipient": "After the change, no administrator has a recipient key.",
 		"no-login":       "No administrator has SSH access to the whole cluster, so you depend on keys that Rolekey does not manage.",
 		"key-refused":    "The sshd of a node refuses a key of the person, for example because of the key's type or size.",
-		"key-unjudged":   "A node could not say whether its sshd accepts the person's keys, for example because it runs an older release.",
+		"key-unjudged":   "A node could not say whether its sshd accepts the person's keys, for example because it does not answer.",
 		"no-root-login":  "A node does not let root log in with any key.",
 		"limits-offline": "The restrictions that you put on a person's access may not apply on an offline node until it returns.",
 		"other-line": "The person's key is also in an authorized_keys line that Rolekey did not write. " +

@@ -2,7 +2,6 @@ package auditlog
 
 import (
 	"context"
-	"errors"
 	"net/url"
 	"slices"
 	"time"
@@ -39,8 +38,6 @@ func fetchAnswer[T any](ctx context.Context, a *core.App, path string, parameter
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case code == cluster.CodeNotFound:
-		return explainNotFound(ctx, a, parameters["node"])
 	case !isLocal || !slices.Contains(noMasterCodes, code):
 		return err
 	}
@@ -51,20 +48,6 @@ func fetchAnswer[T any](ctx context.Context, a *core.App, path string, parameter
 	}
 	defer a.ShowWait(searchStatus)()
 	return searchHere(m)
-}
-
-// explainNotFound returns the error for a search that the master answered with "not found". Either one of
-// the given nodes is unknown, or the master's release does not have the route.
-func explainNotFound(ctx context.Context, a *core.App, nodes []string) error {
-	_, err := a.FetchNodes(ctx, nodes)
-	if unknown, ok := errors.AsType[*cluster.Error](err); ok && unknown.Code == cluster.CodeNotFound {
-		return unknown.WithHint("gnt-node list shows all; for the logs of a removed node, run the command on that machine")
-	}
-	if err != nil {
-		return err
-	}
-	return cluster.Errorf(cluster.CodeConflict, "The master daemon that answered runs an older release of Rolekey, which cannot search the audit logs").
-		WithHint("upgrade the master candidates; until then, each node has its logs in /var/log/rolekey")
 }
 
 // namesTimeout is the timeout for fetching the names of the nodes.
