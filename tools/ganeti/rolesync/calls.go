@@ -68,7 +68,6 @@ func readView(get func(path string, out any) error) (v View, err error) {
 
 	v.Master = info.Master
 	v.MayPromote = info.Rolekey.RAPIMayPromote
-	v.FeatureLevel = info.Rolekey.FeatureLevel
 	for _, n := range nodes {
 		v.Members = append(v.Members, Member{
 			Name:          n.Name,

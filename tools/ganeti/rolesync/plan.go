@@ -12,12 +12,11 @@ import (
 
 // View is a snapshot of the parts of Rolekey's state that MakePlan compares with Ganeti.
 type View struct {
-	Record       wire.Ganeti
-	Master       cluster.Name
-	Members      []Member // sorted by name
-	MayPromote   bool     // value of the cluster setting --rapi-may-promote
-	FeatureLevel int
-	ActiveJobs   []int64 // IDs of the unfinished jobs that earlier syncs submitted
+	Record     wire.Ganeti
+	Master     cluster.Name
+	Members    []Member // sorted by name
+	MayPromote bool     // value of the cluster setting --rapi-may-promote
+	ActiveJobs []int64  // IDs of the unfinished jobs that earlier syncs submitted
 }
 
 // Member describes a node of the Rolekey cluster. Reachable, Locked and MasterdDown are meaningful only

@@ -14,10 +14,6 @@ import (
 // From then on it copies only demotions, whatever the serial number, until the administrator accepts the
 // configuration.
 
-// regressionLevel is the feature level from which the master stores a regression and the versions of
-// Ganeti's nodes. It equals state.LevelGanetiRegression.
-const regressionLevel = 14
-
 // OnlyDemotionsText says what sync does while a regression is recorded.
 const OnlyDemotionsText = "Ganeti's configuration went back to an older version, so Rolekey copies only its demotions"
 
@@ -60,10 +56,6 @@ func keepMissingNodes(cfg ganeti.Config, record wire.Ganeti) ganeti.Config {
 // listRoles returns the request that stores the roles of r.cfg.
 func (r *run) listRoles() wire.GanetiRoles {
 	roles := ListRoles(keepMissingNodes(r.cfg, r.view.Record))
-	if r.view.FeatureLevel < regressionLevel {
-		return roles
-	}
-
 	roles.Versions = map[cluster.Name]cluster.GanetiVersion{}
 	for _, n := range r.cfg.Nodes {
 		if n.UUID != "" {
@@ -74,11 +66,11 @@ func (r *run) listRoles() wire.GanetiRoles {
 }
 
 // planRegression prepares a run that records a regression. It returns nil if Ganeti's configuration is
-// not older than the one that Rolekey has recorded, if the feature level is too low, or if the
-// configuration may be that of a previous master.
+// not older than the one that Rolekey has recorded, or if the configuration may be that of a previous
+// master.
 func (p Pass) planRegression(ctx context.Context, c Cluster) (*run, error) {
 	r, err := p.observeInOrder(ctx, c)
-	if err != nil || !IsOlder(r.cfg, r.view.Record) || r.view.FeatureLevel < regressionLevel {
+	if err != nil || !IsOlder(r.cfg, r.view.Record) {
 		return nil, err
 	}
 

@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/ganeti"
 )
 
@@ -48,10 +47,6 @@ func (w *world) syncOlder() {
 }
 
 func TestG4OlderConfigurationPromotesNobodyAfterItCatchesUp(t *testing.T) {
-	if regressionLevel != state.LevelGanetiRegression {
-		t.Errorf("the level is %d", regressionLevel)
-	}
-
 	for _, isSeenInTime := range []bool{true, false} {
 		t.Run(fmt.Sprint("seen in time: ", isSeenInTime), func(t *testing.T) {
 			runWorld(t, 5, func(t *testing.T, w *world) {
