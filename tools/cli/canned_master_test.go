@@ -30,7 +30,7 @@ const cannedPlan = `{"changed":true,"nodes":[],"warnings":[],"job":7}`
 var usualAnswers = cannedMaster{
 	"status": `"success"`, "opresult": `[[]]`, "progress": `[]`, "unreachable": `[]`, "error": `null`, "remaining": `[]`, "findings": `null`, "log": `[]`,
 
-	"GET /2/info":                      `{"modify_ssh_setup":true,"rolekey":{"feature_level":13}}`,
+	"GET /2/info":                      `{"modify_ssh_setup":true,"rolekey":{"feature_level":14}}`,
 	"GET /2/jobs":                      `[{"id":7,"ops":[{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO"}]}]`,
 	"GET /2/jobs/7":                    `{"id":7,"status":"running"}`,
 	"GET /2/nodes":                     `[]`,

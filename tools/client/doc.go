@@ -14,9 +14,9 @@
 // Any other request fails, and the user has to check whether it took effect.
 //
 // The client sends no change, except a failover, to a cluster below cluster.MinFeatureLevel. A server
-// whose responses have wire.MinLevelHeader refuses such changes itself, and explains the obstacle. Any
-// other server is asked for the level first. Reads fail if the server's release is too old (see
-// [IsTooOld]), except that of /2/info and those made with [Client.CallOnce].
+// that sends at least this level in wire.MinLevelHeader refuses such changes itself, and explains the
+// obstacle. Any other server is asked for the level first. Reads fail if the server's release is too old
+// (see [IsTooOld]), except that of /2/info and those made with [Client.CallOnce].
 //
 // # Connections over SSH
 //

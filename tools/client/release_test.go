@@ -20,7 +20,7 @@ import (
 type releasedServer struct {
 	version string
 	level   int
-	hasGate bool
+	gate    int    // the value of wire.MinLevelHeader, or 0 if the server does not send it
 	refusal string // if not empty, the reason with which changes are refused
 	drops   int    // how many requests get no answer
 
@@ -36,8 +36,8 @@ func (s *releasedServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.drops--
 		panic(http.ErrAbortHandler)
 	}
-	if s.hasGate {
-		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
+	if s.gate > 0 {
+		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(s.gate))
 	}
 
 	switch {
@@ -89,16 +89,16 @@ func TestReleaseIsChecked(t *testing.T) {
 		requests string
 		failure  string // of the last call
 	}{
-		"current":             {&releasedServer{hasGate: true}, "/change /change /read", "/version /change /change /read", ""},
-		"current, read first": {&releasedServer{hasGate: true}, "/read /change", "/read /change", ""},
-		"parked":              {&releasedServer{hasGate: true, level: low, refusal: "conflict"}, "/change", "/version /change", "its own refusal"},
-		"previous":            {&releasedServer{version: "0.9.0", level: lowest}, "/change /read /change", "/version /2/info /change /read /change", ""},
-		"previous, held":      {&releasedServer{version: "0.9.0", level: low}, "/read /change", "/read /2/info", "nothing was changed"},
+		"current":             {&releasedServer{gate: lowest}, "/change /change /read", "/version /change /change /read", ""},
+		"current, read first": {&releasedServer{gate: lowest}, "/read /change", "/read /change", ""},
+		"parked":              {&releasedServer{gate: lowest, level: low, refusal: "conflict"}, "/change", "/version /change", "its own refusal"},
+		"previous":            {&releasedServer{version: "0.10.0", gate: low, level: lowest}, "/change /read /change", "/version /2/info /change /read /change", ""},
+		"previous, held":      {&releasedServer{version: "0.10.0", gate: low, level: low}, "/read /change", "/read /2/info", "nothing was changed"},
 		"own version":         {&releasedServer{version: "site", level: lowest}, "/read", "/read /2/info", ""},
 		"old, change":         {&releasedServer{version: "0.2.0", level: 6}, "/change", "/version /2/info", "runs Rolekey 0.2.0 at feature level 6"},
-		"old, read":           {&releasedServer{version: "0.8.0", level: low}, "/read", "/read /2/info", "too old"},
+		"old, read":           {&releasedServer{version: "0.9.0", level: low}, "/read", "/read /2/info", "too old"},
 		"old, unknown path":   {&releasedServer{version: "114e672", level: 6}, "/missing", "/missing /2/info", "too old"},
-		"old, way out":        {&releasedServer{version: "0.8.0", level: low}, "/2/info /2/failover", "/2/info /2/failover", ""},
+		"old, way out":        {&releasedServer{version: "0.9.0", level: low}, "/2/info /2/failover", "/2/info /2/failover", ""},
 	} {
 		client := connectTo(t, c.server)
 		var err error
@@ -125,7 +125,7 @@ func TestReleaseIsChecked(t *testing.T) {
 // TestNextMasterIsChecked: what the client has learnt from one master does not hold for the next.
 func TestNextMasterIsChecked(t *testing.T) {
 	old := &releasedServer{version: "0.2.0", level: 6}
-	c := connectTo(t, &releasedServer{hasGate: true, refusal: "not_master"}, old)
+	c := connectTo(t, &releasedServer{gate: cluster.MinFeatureLevel, refusal: "not_master"}, old)
 	err := c.Call(t.Context(), http.MethodPost, "/change", nil, nil)
 	if got := old.listRequests(); cluster.CodeOf(err) != cluster.CodeConflict || got != "/version /2/info" {
 		t.Errorf("%v, after the requests %q", err, got)
@@ -134,7 +134,7 @@ func TestNextMasterIsChecked(t *testing.T) {
 
 // TestLostCheckIsRepeated: the change was not sent, so it is safe to try again.
 func TestLostCheckIsRepeated(t *testing.T) {
-	c := connectTo(t, &releasedServer{drops: 1}, &releasedServer{hasGate: true})
+	c := connectTo(t, &releasedServer{drops: 1}, &releasedServer{gate: cluster.MinFeatureLevel})
 	if err := c.Call(t.Context(), http.MethodPost, "/change", nil, nil); err != nil {
 		t.Error(err)
 	}
@@ -142,8 +142,8 @@ func TestLostCheckIsRepeated(t *testing.T) {
 
 func TestIsTooOld(t *testing.T) {
 	for version, want := range map[string][2]bool{
-		"0.8.0": {true, true}, "v0.2.0-3-g114e672": {true, true}, "0.3.0~20261226175114.cd0f52b18717": {true, true},
-		"0.9.0": {false, true}, "0.10.0~dev": {false, true}, "1.0.0": {false, true},
+		"0.9.0": {true, true}, "v0.2.0-3-g114e672": {true, true}, "0.3.0~20261226175114.cd0f52b18717": {true, true},
+		"0.10.0": {false, true}, "0.11.0~dev": {false, true}, "1.0.0": {false, true},
 		"114e672": {}, "devel": {}, "": {},
 	} {
 		if tooOld, known := IsTooOld(version); [2]bool{tooOld, known} != want {

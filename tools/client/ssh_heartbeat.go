@@ -22,9 +22,6 @@ const (
 
 	// maxMissed is the number of silent intervals after which a connection counts as dead.
 	maxMissed = 3
-	// maxMissedWithoutHeartbeats replaces maxMissed if the relay sends no heartbeats, as in releases up to
-	// 0.9.0. It allows for the slowest answer of masterd.
-	maxMissedWithoutHeartbeats = 24
 )
 
 var errNodeSilent = errors.New("the node has stopped answering")
@@ -79,11 +76,7 @@ func (c watchedConn) Read(p []byte) (int, error) {
 			missed = 0
 		}
 
-		limit := maxMissed
-		if before == 0 {
-			limit = maxMissedWithoutHeartbeats
-		}
-		if missed >= limit {
+		if missed >= maxMissed {
 			return 0, errNodeSilent
 		}
 	}

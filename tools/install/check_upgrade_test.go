@@ -74,23 +74,23 @@ func TestCheckUpgrade(t *testing.T) {
 		node fakeNode
 		want string
 	}{
-		"no member":             {fakeNode{noMember: true, units: both, running: "0.8.0"}, proceeds},
+		"no member":             {fakeNode{noMember: true, units: both, running: "0.9.0"}, proceeds},
 		"stopped":               {fakeNode{installed: "0.1.0"}, proceeds},
-		"previous release":      {fakeNode{units: both, running: "0.9.0", level: cluster.MinFeatureLevel}, proceeds},
-		"no level":              {fakeNode{units: both, running: "0.9.0+site1"}, proceeds},
-		"two digits":            {fakeNode{units: both, running: "0.10.0~dev.20270105090000"}, proceeds},
+		"previous release":      {fakeNode{units: both, running: "0.10.0", level: cluster.MinFeatureLevel}, proceeds},
+		"no level":              {fakeNode{units: both, running: "0.10.0+site1"}, proceeds},
+		"development build":     {fakeNode{units: both, running: "0.11.0~dev.20270105090000"}, proceeds},
 		"next major version":    {fakeNode{units: both, running: "1.0.0"}, proceeds},
 		"own version":           {fakeNode{units: both, running: "site", level: cluster.FeatureLevel}, proceeds},
-		"old":                   {fakeNode{units: both, running: "0.8.0", level: low}, "This node runs Rolekey 0.8.0,"},
+		"old":                   {fakeNode{units: both, running: "0.9.0", level: low}, "This node runs Rolekey 0.9.0,"},
 		"old, from a tag":       {fakeNode{units: both, running: "v0.2.0-3-g114e672"}, "This node runs Rolekey v0.2.0"},
-		"replaced program":      {fakeNode{units: both, installed: "0.9.0", running: "0.8.0"}, "This node runs Rolekey 0.8.0,"},
-		"only masterd":          {fakeNode{units: "masterd", installed: "0.8.0"}, "This node runs Rolekey 0.8.0,"},
-		"process out of reach":  {fakeNode{units: both, installed: "0.9.0"}, proceeds},
-		"without systemd":       {fakeNode{byHand: true, installed: "0.8.0"}, "This node runs Rolekey 0.8.0,"},
+		"replaced program":      {fakeNode{units: both, installed: "0.10.0", running: "0.9.0"}, "This node runs Rolekey 0.9.0,"},
+		"only masterd":          {fakeNode{units: "masterd", installed: "0.9.0"}, "This node runs Rolekey 0.9.0,"},
+		"process out of reach":  {fakeNode{units: both, installed: "0.10.0"}, proceeds},
+		"without systemd":       {fakeNode{byHand: true, installed: "0.9.0"}, "This node runs Rolekey 0.9.0,"},
 		"hash":                  {fakeNode{units: both, running: "114e672"}, "The version of this node's Rolekey (114e672)"},
-		"held":                  {fakeNode{units: both, running: "0.9.0", level: low}, lowLevel},
-		"held, without systemd": {fakeNode{installed: "0.9.0", level: low}, lowLevel},
-		"level of one digit":    {fakeNode{units: both, running: "0.9.0", level: 7}, "The cluster is at feature level 7,"},
+		"held":                  {fakeNode{units: both, running: "0.10.0", level: low}, lowLevel},
+		"held, without systemd": {fakeNode{installed: "0.10.0", level: low}, lowLevel},
+		"level of one digit":    {fakeNode{units: both, running: "0.10.0", level: 7}, "The cluster is at feature level 7,"},
 	} {
 		for _, shell := range [][]string{{"sh", "-ec"}, {"bash", "-euo", "pipefail", "-c"}} {
 			got, err := c.node.check(t, shell...)

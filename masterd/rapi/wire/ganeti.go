@@ -76,7 +76,6 @@ type GanetiRoles struct {
 
 	// Older reports that the configuration is older than the stored one. From then on, until a request
 	// has Replaces, Serial may be lower than the stored number, and new candidates get GanetiNode.Held.
-	// Older and Versions need feature level 14.
 	Older    bool                                   `json:"older,omitempty"`
 	Versions map[cluster.Name]cluster.GanetiVersion `json:"versions,omitempty"` // each node's entry in Ganeti
 }

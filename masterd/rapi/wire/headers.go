@@ -16,5 +16,5 @@ const LockedHeader = "Rolekey-Locked"
 const RepeatedHeader = "Rolekey-Repeated"
 
 // MinLevelHeader is in the responses of the API. Its value is the feature level below which the server
-// refuses changes. Release 0.9.0 does not send it.
+// refuses changes. Release 0.10.0 sends 13.
 const MinLevelHeader = "Rolekey-Min-Level"

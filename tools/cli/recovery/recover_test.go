@@ -87,7 +87,7 @@ func TestRecoverWaitsForFollowers(t *testing.T) {
 		if r.URL.Path == "/2/map" && readings.Add(1) == 2 {
 			endWait()
 		}
-		fmt.Fprint(w, `{"software_version": "0.9.0", "rolekey": {"ready": true}, "nodes": [{"name": "node2", "epoch": 2}, {"name": "node3", "epoch": 1}]}`)
+		fmt.Fprint(w, `{"software_version": "0.10.0", "rolekey": {"ready": true}, "nodes": [{"name": "node2", "epoch": 2}, {"name": "node3", "epoch": 1}]}`)
 	})}
 	go master.Serve(socket)
 	defer master.Close()
