@@ -138,7 +138,7 @@ func (m *member) listLostKeys(v *candmap.View) access.RevokedKeys {
 // keys from somewhere other than root's key files.
 func (m *member) searchKeys(ctx context.Context, q rpc.AccessQuery, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
 	v := m.view()
-	out := &rpc.KeySearch{NodeKeys: true}
+	out := &rpc.KeySearch{}
 	set, err := m.sshd.Settings(ctx)
 	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
 	if !canSearch {

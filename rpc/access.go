@@ -22,8 +22,8 @@ type AccessReport struct {
 	// Search is the result of looking for keys outside root's key files.
 	Search *KeySearch `json:"search,omitempty"`
 
-	// HasKeyLogins is true if MethodKeyLogins has something to report. Releases up to 0.9.0, and nodes
-	// without a journal, never set it.
+	// HasKeyLogins is true if MethodKeyLogins has something to report. A node without a journal never
+	// sets it.
 	HasKeyLogins bool `json:"has_key_logins,omitempty"`
 }
 
@@ -65,17 +65,13 @@ type KeySearch struct {
 	// Accounts lists the keys found for accounts other than root, with revoked keys first.
 	Accounts []AccountKey `json:"accounts,omitempty"`
 
-	// Truncated is true if keys are missing from Accounts because it is full. Releases up to 0.9.0 never
-	// set it. LacksValid is true if one of the missing keys is in the request's SoughtKeys.Valid.
+	// Truncated is true if keys are missing from Accounts because it is full. LacksValid is true if
+	// one of the missing keys is in the request's SoughtKeys.Valid.
 	Truncated  bool `json:"truncated,omitempty"`
 	LacksValid bool `json:"lacks_valid,omitempty"`
 
 	// Notes are human-readable descriptions of what was not tested or searched.
 	Notes []string `json:"notes,omitempty"`
-
-	// NodeKeys is always true: the search covers the keys of nodes. A master of release 0.9.0 requires
-	// it.
-	NodeKeys bool `json:"node_keys,omitempty"`
 
 	// Unchecked lists the checks that produced no result.
 	Unchecked []fault.Unchecked `json:"unchecked,omitempty"`

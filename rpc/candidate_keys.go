@@ -14,7 +14,6 @@ type KeyCreateRequest struct {
 	Certificate []byte `json:"certificate"` // client certificate in DER; empty if not issued yet
 
 	// SSHSetup specifies whether the cluster manages SSH, in which case the node needs an SSH key.
-	// It is sent even if it is false, because a node of release 0.9.0 would otherwise go by its map.
 	SSHSetup bool `json:"ssh_setup"`
 
 	// SSHKey specifies which SSH key the node must have. It is nil if the node needs none.

@@ -15,8 +15,8 @@ type FactsRequest struct {
 	// root usually keeps key files.
 	Keys []cluster.SSHKey `json:"keys"`
 
-	// Unreached must be true, because a node of release 0.9.0 reports NodeFacts.Unreached only then.
-	// Later releases ignore it.
+	// Unreached is neither set nor read. A master of release 0.10.0 sends it, and a node would refuse
+	// that request without this field.
 	Unreached bool `json:"unreached,omitempty"`
 }
 

@@ -28,8 +28,8 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 // ListBlockFaults returns s.BlockFaults, limited in size.
 func (s NodeState) ListBlockFaults() fault.List { return s.BlockFaults.LimitSize() }
 
-// AddBlockFaults appends faults to s.BlockFaults. It also appends their text to BlockProblems, which a
-// master of release 0.9.0 reads.
+// AddBlockFaults appends faults to s.BlockFaults. It also appends their text to BlockProblems, which the
+// remote API serves.
 func (s *NodeState) AddBlockFaults(faults ...fault.Fault) {
 	s.BlockFaults = append(s.BlockFaults, faults...).LimitSize()
 	s.BlockProblems = append(s.BlockProblems, textform.FormatBlockProblems(faults)...)

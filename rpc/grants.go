@@ -175,7 +175,6 @@ type RootsReport struct {
 	Requested [][]byte `json:"requested,omitempty"`
 
 	// NoClientAuth is true if that handshake completed without a request for a client certificate.
-	// Releases up to 0.9.0 do not send it.
 	NoClientAuth bool `json:"no_client_auth,omitempty"`
 }
 

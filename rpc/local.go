@@ -239,7 +239,7 @@ type LocalViewReply struct {
 	Whole bool `json:"whole,omitempty"` // true if Chain does not omit the maps that masterd already has
 
 	// Origin is noded's estimate of when this machine booted (candmap.Lease.Origin). It is sent in the
-	// query parameter "origin", because masterd refuses unknown JSON fields, and that of release 0.9.0
+	// query parameter "origin", because masterd refuses unknown JSON fields, and that of release 0.10.0
 	// has none for it.
 	Origin time.Time `json:"-"`
 }

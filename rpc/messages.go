@@ -23,10 +23,6 @@ type VersionReply struct {
 	// raising its feature level.
 	HoldsLevel bool `json:"holds_level,omitempty"`
 
-	// Knows is sent only by a noded of release 0.9.0 or older that holds the level. Such a node may
-	// report a low level in Features, and Knows is then the highest level that it supports.
-	Knows int `json:"knows,omitempty"`
-
 	// NeedsUpgrade is true if noded has received a map or a roster in the format of a newer release.
 	NeedsUpgrade bool `json:"needs_upgrade,omitempty"`
 
@@ -157,7 +153,7 @@ type MapAck struct {
 	// AccessRevision increases when the node's AccessReport may have changed: after a change of sshd's
 	// configuration or of the keys that Rolekey did not write, and after an SSH login that the map does not
 	// allow. Other logins increase it with the next map. It restarts with each Instance. It is zero if the
-	// node cannot tell, or runs a release before 0.10.0. It is sent only to candidates.
+	// node cannot tell. It is sent only to candidates.
 	AccessRevision uint64 `json:"access_revision,omitempty"`
 
 	// Instance identifies this noded process, with the time since it started or joined. If this node is
@@ -231,7 +227,7 @@ type SSHProbeResult struct {
 	// opens no session.
 	Forbidden LoginOutcome `json:"forbidden,omitempty"`
 
-	// AgeSeconds is like ProbedLogin.AgeSeconds, for Forbidden. Releases up to 0.9.0 omit it.
+	// AgeSeconds is like ProbedLogin.AgeSeconds, for Forbidden.
 	AgeSeconds int `json:"age_seconds,omitempty"`
 
 	// Fault is the machine-readable code for Error. Read it with ClassifyError.

@@ -52,7 +52,7 @@ type NodeState struct {
 
 	Authorized    []cluster.SSHKey `json:"authorized"`     // nodes' keys in Rolekey's block of authorized_keys
 	Foreign       []string         `json:"foreign"`        // fingerprints of current or former cluster keys in lines that Rolekey did not write
-	BlockProblems []string         `json:"block_problems"` // BlockFaults as text, for a master of release 0.9.0
+	BlockProblems []string         `json:"block_problems"` // BlockFaults as text, for clients of the remote API
 	SSHUntil      time.Time        `json:"ssh_until"`
 	SSHSetup      bool             `json:"ssh_setup"`
 	SSHCommand    bool             `json:"ssh_command,omitempty"` // whether sshd queries noded for keys at each login
@@ -104,7 +104,7 @@ type NodeState struct {
 	Roots      []cluster.Digest `json:"roots,omitempty"` // SHA-256 hashes of the CA certificates that the node trusts
 
 	// GanetiMaster is the node that Ganeti on this machine takes for its master. It is empty if the
-	// machine is no node of Ganeti, and in releases up to 0.9.0.
+	// machine is no node of Ganeti.
 	GanetiMaster cluster.Name `json:"ganeti_master,omitempty"`
 
 	// NoGaneti is true if the node knows that Ganeti is not installed.
@@ -117,8 +117,8 @@ type NodeState struct {
 	// absent if the node cannot tell.
 	SSHDStopped bool `json:"sshd_stopped,omitempty"`
 
-	// ProbesOwnSSHD is always true. Without it, a master of release 0.9.0 sends neither
-	// ProbeRequest.OwnSSHD nor SSHProbeRequest.OwnKeysOnly.
+	// ProbesOwnSSHD is always true. No daemon reads it, but the remote API and "gnt-node info --json"
+	// keep their members.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 
 	SSHAccount string `json:"ssh_account,omitempty"` // account to which the cluster's keys give access; empty if unknown

@@ -43,7 +43,7 @@ type StateCopyPeer struct {
 	Name cluster.Name `json:"name"`
 
 	// End is the last position of the candidate's raft log. It is nil if the candidate does not answer,
-	// or runs a release that does not report the position.
+	// or fails to report the position.
 	End *StateCopyEnd `json:"end,omitempty"`
 
 	// HasLog is true if the candidate answers, and its log is not empty.

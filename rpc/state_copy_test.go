@@ -17,11 +17,11 @@ func TestRefusal(t *testing.T) {
 		peer StateCopyPeer
 		hint string // empty if the recovery is not refused
 	}{
-		"longer fork":                 {StateCopyPeer{End: &StateCopyEnd{Map: ownCopy.Map, Hash: cluster.DigestOf(nil), Index: 9}, HasLog: true}, ""},
-		"log without a state":         {StateCopyPeer{End: &StateCopyEnd{}, HasLog: true}, ""},
-		"newer, on a full disk":       {StateCopyPeer{End: &StateCopyEnd{Map: ownCopy.Map, Index: 9}, CannotStore: true}, "repairing its disk"},
-		"older release":               {StateCopyPeer{HasLog: true}, "has been off since"},
-		"older release, on full disk": {StateCopyPeer{HasLog: true, CannotStore: true}, ""},
+		"longer fork":               {StateCopyPeer{End: &StateCopyEnd{Map: ownCopy.Map, Hash: cluster.DigestOf(nil), Index: 9}, HasLog: true}, ""},
+		"log without a state":       {StateCopyPeer{End: &StateCopyEnd{}, HasLog: true}, ""},
+		"newer, on a full disk":     {StateCopyPeer{End: &StateCopyEnd{Map: ownCopy.Map, Index: 9}, CannotStore: true}, "repairing its disk"},
+		"no position":               {StateCopyPeer{HasLog: true}, "has been off since"},
+		"no position, on full disk": {StateCopyPeer{HasLog: true, CannotStore: true}, ""},
 	} {
 		err := StateCopyReport{Own: ownCopy, Peers: []StateCopyPeer{c.peer}}.Refuse()
 		if (err != nil) != (c.hint != "") || !strings.Contains(cluster.HintOf(err), c.hint) {

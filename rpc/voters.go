@@ -62,7 +62,7 @@ type SeenReply struct {
 	Disk string `json:"disk,omitempty"`
 
 	// DiskFault explains why the node could not store the next change. Unlike Disk, it also covers faults
-	// that do not keep the node from voting. Releases up to 0.9.0 omit it.
+	// that do not keep the node from voting.
 	DiskFault string `json:"disk_fault,omitempty"`
 
 	// Evicted lists the candidates that the replying node refuses because its administrator has evicted

@@ -31,7 +31,7 @@ const maxFile = 64 << 10
 const PostQuantumKeyFile = "id_mldsa44_ed25519"
 
 // algorithms maps each supported key type to its signature algorithm. It is limited to the types that
-// release 0.9.0 can verify, because its master ignores signatures of other types and would
+// release 0.10.0 can verify, because its master ignores signatures of other types and would
 // conclude that the machine has no key.
 var algorithms = map[string]string{
 	ssh.KeyAlgoRSA:      ssh.KeyAlgoRSASHA256,

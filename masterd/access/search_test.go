@@ -209,13 +209,10 @@ func TestG4SearchCoversNodes(t *testing.T) {
 		w.hear(1, 2, 3)
 		want := func(s rpc.KeySearch, entry, severity string) {
 			t.Helper()
-			s.NodeKeys = true
 			if s.Offers == nil {
 				s.Offers = []rpc.KeyOffer{{Key: key, Refused: true}}
 			}
-			if w.report(4, reportSearch(s)); !w.heard[statetest.ID(4)].Report.Search.NodeKeys {
-				t.Error("the master forgets that the search covered nodes")
-			}
+			w.report(4, reportSearch(s))
 			if entry += severity; severity == "" {
 				entry = ""
 			}

@@ -87,7 +87,7 @@ func (n *thirdNode) answer(to rpc.Target) (rpc.VersionReply, error) {
 func TestHoldOfTheLevel(t *testing.T) {
 	var (
 		silent   = rpc.VersionReply{}
-		holding  = rpc.VersionReply{Features: 3, Knows: cluster.FeatureLevel, HoldsLevel: true}
+		holding  = rpc.VersionReply{Features: cluster.FeatureLevel, HoldsLevel: true}
 		upgraded = rpc.VersionReply{Features: cluster.FeatureLevel}
 		earlier  = rpc.VersionReply{Features: 6}
 	)

@@ -26,9 +26,9 @@ type daemons struct {
 
 var (
 	silentDaemon = rpc.VersionReply{}
-	oldDaemon    = rpc.VersionReply{Software: "0.8.0", Features: cluster.MinFeatureLevel - 1}
-	// holdingNoded is release 0.9.0 with the file hold-feature-level, in a cluster below level 4.
-	holdingNoded = rpc.VersionReply{Features: 3, Knows: cluster.MinFeatureLevel, HoldsLevel: true}
+	oldDaemon    = rpc.VersionReply{Software: "0.9.0", Features: cluster.MinFeatureLevel - 1}
+	// holdingNoded is the previous release with the file hold-feature-level.
+	holdingNoded = rpc.VersionReply{Features: cluster.MinFeatureLevel, HoldsLevel: true}
 )
 
 func (d *daemons) answer(to rpc.Target) (rpc.VersionReply, error) {

@@ -22,9 +22,9 @@ import (
 // with. Level 0 stands for no answer.
 func isTooOld(level int) bool { return level > 0 && level < cluster.MinFeatureLevel }
 
-// readLevel returns the highest feature level that a daemon supports. A noded of release 0.9.0 that holds
-// the level may report a lower one in v.Features.
-func readLevel(v rpc.VersionReply) int { return max(v.Features, v.Knows, 1) }
+// readLevel returns the highest feature level that a daemon supports. A reply without a level counts as
+// level 1, because 0 stands for no answer.
+func readLevel(v rpc.VersionReply) int { return max(v.Features, 1) }
 
 // maxReleaseText limits the length of the name of a release, which a node supplies.
 const maxReleaseText = 60

@@ -90,7 +90,7 @@ func TestOnlyAnOldLevelIsTooOld(t *testing.T) {
 		{holdingNoded, ""},
 		{rpc.VersionReply{Features: cluster.MinFeatureLevel}, ""},
 		{rpc.VersionReply{Features: cluster.FeatureLevel + 1}, ""},
-		{rpc.VersionReply{Features: 3, Knows: cluster.MinFeatureLevel - 1, HoldsLevel: true}, cluster.CodeTooOld},
+		{rpc.VersionReply{Features: cluster.MinFeatureLevel - 1, HoldsLevel: true}, cluster.CodeTooOld},
 		{rpc.VersionReply{Software: "no level"}, cluster.CodeTooOld},
 		{silentDaemon, cluster.CodeInternal},
 	} {
@@ -110,7 +110,7 @@ func TestKnownReleaseIsNotAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, node := newReign(t, labOf(t, 1, 120)), statetest.ID(2)
 		r.versions = (&daemons{replies: map[string]rpc.VersionReply{"2 noded": silentDaemon}}).answer
-		ack := rpc.MapAck{Enforced: true, Software: "0.9.0"}
+		ack := rpc.MapAck{Enforced: true, Software: "0.10.0"}
 		r.l.push.contacts.noteAnswer(node, ack, r.l.now(), 0)
 		r.l.push.contacts.noteFailure(node, errUnanswered, r.l.now())
 

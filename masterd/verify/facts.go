@@ -167,7 +167,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
 
-	req := rpc.FactsRequest{Keys: []cluster.SSHKey{}, Unreached: true}
+	req := rpc.FactsRequest{Keys: []cluster.SSHKey{}}
 	for _, e := range c.held.Candidates {
 		for _, k := range e.SSH {
 			if !slices.ContainsFunc(req.Keys, k.Equal) {

@@ -48,10 +48,10 @@ func (c *check) reportOutdated(n *state.Node) bool {
 	var f *Finding
 	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, cluster.NewerDataHint)}
 
-	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
-	case answered && knows < c.s.FeatureLevel:
+	switch masterd := c.answers[n.UUID].MasterdNeedsUpgrade; {
+	case answered && v.Features < c.s.FeatureLevel:
 		f = c.reportNode(n, wire.CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
-			v.Software, knows, c.s.FeatureLevel, cluster.NewerDataAdvice)
+			v.Software, v.Features, c.s.FeatureLevel, cluster.NewerDataAdvice)
 	case v.NeedsUpgrade:
 		f = c.reportNode(n, wire.CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, cluster.NewerDataAdvice)
 	case masterd != "":

@@ -88,7 +88,7 @@ func FormatNotes(gaps []fault.Unchecked) (notes []string) {
 // last is the result of the previous search, or nil. The keys found by that search are carried
 // over.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
-	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []fault.Unchecked{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
+	out := &rpc.KeySearch{Unchecked: []fault.Unchecked{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
 	out.Notes = FormatNotes(out.Unchecked)
 	if last != nil {
 		out.Accounts = last.Accounts

@@ -16,7 +16,7 @@ import (
 var usualReport = sync.OnceValue(func() (r rpc.AccessReport) {
 	emergency := statetest.SSHKey(1, "emergency")
 	r.RootKeys.Keys = []rpc.RootKey{{Key: emergency, File: "/root/.ssh/authorized_keys", Line: 1, Comment: "emergency"}}
-	r.Search = &rpc.KeySearch{NodeKeys: true, Accounts: []rpc.AccountKey{
+	r.Search = &rpc.KeySearch{Accounts: []rpc.AccountKey{
 		{Account: "deploy", Key: emergency.Fingerprint(), File: "/home/deploy/.ssh/authorized_keys", Line: 1, Privilege: "sudo"},
 	}}
 	for i := range 10 {

@@ -142,7 +142,8 @@ type Facts struct {
 	// as set by OfferOwnKey, RestoreKeys or RestoreRetired.
 	OffersOwnKey bool `json:"offers_own_key"`
 
-	// KeepsRecord is always true. Release 0.9.0 ignores the fields below unless it is.
+	// KeepsRecord is always true. Release 0.10.0 refuses a machine whose facts lack it. So does this
+	// release, which thereby recognizes some old programs whose version is no release number.
 	KeepsRecord    bool       `json:"keeps_record"`
 	Record         Record     `json:"record,omitzero"`
 	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the keys that earlier adoptions removed

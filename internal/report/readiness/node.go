@@ -45,7 +45,7 @@ type Node struct {
 	Obstacle *Obstacle `json:"obstacle,omitempty"`
 
 	// MachineKeys lists the fingerprints of the keys that may open the node, but are no emergency keys
-	// because machines hold them. Releases before 0.10.0 list them among the other keys.
+	// because machines hold them.
 	MachineKeys *[]string `json:"machine_keys,omitempty"`
 }
 

@@ -41,7 +41,7 @@ func FormatRemedies(remedies []finding.Remedy) string {
 
 // The following formats are used in the nodes' RPC replies.
 
-// Fixed phrases in the nodes' replies. Release 0.9.0 recognizes some of them by their exact wording.
+// Fixed phrases in the nodes' replies.
 const (
 	NodeUnfinished   = "apply: not finished yet"
 	NodeSSHDPrefix   = "sshd: "

@@ -147,8 +147,8 @@ func (c *Cluster) spoilDisks(kinds []string, users map[string]int) {
 	}
 }
 
-// TestRecoveryBesideAnOlderRelease: the other candidate tells only the length of its log.
-func TestRecoveryBesideAnOlderRelease(t *testing.T) {
+// TestRecoveryBesideAnUnknownCopy: the other candidate tells only the length of its log.
+func TestRecoveryBesideAnUnknownCopy(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	recoverable(t, 3, Options{Pool: 2}, func(t *testing.T, c *Cluster, id age.Identity) {
 		n, other := c.Node(1), c.Node(2)
