@@ -56,15 +56,20 @@ help: ## Show this list.
 TESTS ?= ./...
 TESTSUM := .cache/bin/testsum
 FUZZTIME ?= 10s
+BASE ?= HEAD
+SUITE ?= quick
 
-.PHONY: test test-all test-systems test-tools fuzz $(TESTSUM)
+.PHONY: test test-changed test-all test-systems test-tools fuzz $(TESTSUM)
 test: $(TESTSUM) ## Run the quick tests, which include a real cluster.
 	@$(TESTSUM) quick $(TESTS) $(TESTFLAGS)
+
+test-changed: lint $(TESTSUM) ## Run lint, and the SUITE (quick) of the packages that differ from BASE (HEAD) and their importers.
+	@$(TESTSUM) changed '$(BASE)' '$(SUITE)' $(TESTFLAGS)
 
 test-all: $(TESTSUM) ## Run the slow tests, too, and use the race detector, as CI does.
 	@$(TESTSUM) slow $(TESTS) $(TESTFLAGS)
 
-test-systems: $(TESTSUM) ## As root, also run what takes too long for CI. It takes hours.
+test-systems: $(TESTSUM) ## As root, also run what takes too long for CI. It takes hours, and resumes an earlier run.
 	@tools/install/testtools.sh systems
 	$(if $(filter ./...,$(TESTS)),@$(MAKE) -s cross lintian)
 	@ROLEKEY_SKIPS=.ci/skips $(TESTSUM) systems $(TESTS) $(TESTFLAGS)

@@ -16,6 +16,7 @@ import (
 )
 
 //testsum:norace these tests check texts and scripts
+//testsum:readstree
 
 const root = "../.."
 

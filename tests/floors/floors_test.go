@@ -9,6 +9,7 @@ import (
 )
 
 //testsum:norace these tests check texts and scripts
+//testsum:readstree
 
 func TestImportsPointDown(t *testing.T) {
 	for _, s := range load(t) {

@@ -15,22 +15,27 @@ import (
 //testsum:norace these tests only run other programs
 //testsum:noquick
 
+// TestProgramsBuild has a subtest for each build, so that the results show its time.
 func TestProgramsBuild(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	t.Parallel()
-	checkout.Programs.MustBuild(t)
-	checkout.LabPrograms.MustBuild(t)
+	t.Run("shipped", func(t *testing.T) { checkout.Programs.MustBuild(t) })
+	t.Run("lab", func(t *testing.T) { checkout.LabPrograms.MustBuild(t) })
+
 	releases := upgrade.Releases()
 	for _, release := range slices.Concat(releases[:1], releases[len(releases)-2:]) { // those that CI starts from
-		upgrade.Programs(t, checkout.MustFindRoot(t), release.Version)
+		t.Run(release.Version, func(t *testing.T) { upgrade.Programs(t, checkout.MustFindRoot(t), release.Version) })
 	}
-	suite.RequirePrograms(t, "gcc")
-	checkout.RacePrograms.MustBuild(t)
+
+	t.Run("race", func(t *testing.T) {
+		suite.RequirePrograms(t, "gcc")
+		checkout.RacePrograms.MustBuild(t)
+	})
 }
 
 func TestPackagesAndSystemsBuild(t *testing.T) {
 	t.Parallel()
 	machines.Deb(t)
-	machines.Debian13.Base(t)
-	machines.Debian13.With("cron", "dbus-user-session", "sudo", "tmux").Base(t)
+	t.Run("Debian", func(t *testing.T) { machines.Debian13.Base(t) })
+	t.Run("Debian with sudo", func(t *testing.T) { machines.Debian13.With("cron", "dbus-user-session", "sudo", "tmux").Base(t) })
 }

@@ -17,6 +17,8 @@ import (
 	"rolekey/tests/upgrade"
 )
 
+//testsum:readstree
+
 // releasedLists has the SHA-256 digest of the list of each released level. An entry never changes.
 var releasedLists = map[int]string{
 	12: "72fb6551d74df092c863491da39c8c4d4676f662863179cf9d0336d82c7083af",

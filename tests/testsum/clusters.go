@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,24 +25,26 @@ func countSlots() int { return runtime.GOMAXPROCS(0) * 3 / 2 }
 // long-running packages, which start first and are split into parts. By default, up to countSlots
 // processes run at once. Each process runs one test at a time, so a test that has started never waits
 // for another.
-func (r *runner) runClusters(long, others []string, tests map[string][]string) error {
+func (r *runner) runClusters(ctx context.Context, long, others []string, tests map[string][]string) error {
 	all := slices.Concat(long, others)
 	switch {
 	case len(all) == 0 || r.suite == suite.Quick: // the quick suite starts only one cluster, so it needs no limit
-		return r.runBatch(batch{packages: all})
+		return r.runBatch(ctx, batch{packages: all})
 	case r.overload:
-		return r.runBatch(batch{packages: all, flags: []string{"-p=3"}})
+		return r.runBatch(ctx, batch{packages: all, flags: []string{"-p=3"}})
 	case r.suite == suite.Systems:
 		// Run one package at a time, because some need the whole machine, such as those that start an
 		// emulator.
-		return r.runBatch(batch{packages: all, flags: []string{"-p=1", fmt.Sprint("-parallel=", countSlots())}})
+		return r.runBatch(ctx, batch{packages: all, flags: []string{"-p=1", fmt.Sprint("-parallel=", countSlots())}})
 	}
 
-	compileTests(all)
+	compileTests(ctx, all)
 	var g errgroup.Group
 	g.SetLimit(countSlots())
 	start := func(name string, flags ...string) {
-		g.Go(func() error { return r.runBatch(batch{packages: []string{name}, flags: append(flags, "-parallel=1")}) })
+		g.Go(func() error {
+			return r.runBatch(ctx, batch{packages: []string{name}, flags: append(flags, "-parallel=1")})
+		})
 	}
 
 	for _, name := range long {
@@ -57,8 +60,8 @@ func (r *runner) runClusters(long, others []string, tests map[string][]string) e
 
 // compileTests compiles the tests of packages into Go's build cache, so that the compiler does not
 // compete for CPU time with the first test clusters.
-func compileTests(packages []string) {
-	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-trimpath", "-test", "-export"}, packages...)...)
+func compileTests(ctx context.Context, packages []string) {
+	cmd := exec.CommandContext(ctx, "go", append([]string{"list", "-buildvcs=false", "-trimpath", "-test", "-export"}, packages...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	_ = cmd.Run() // go test will report any compile errors
 }

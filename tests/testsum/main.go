@@ -1,6 +1,7 @@
 // Command testsum runs a test suite for the Makefile, and summarizes the results.
 //
 //	testsum quick|slow|systems PACKAGE... [FLAG OF GO TEST]...
+//	testsum changed COMMIT quick|slow|systems [FLAG OF GO TEST]...
 //	testsum check RESULTS...
 //
 // The first form prints one line for each package, the output of failed tests, the slowest tests, the
@@ -14,24 +15,34 @@
 // ROLEKEY_OVERLOAD=1, about ten test clusters run at a time, however small the machine is. The outcome
 // and duration of each package and test are written to bin/test/SUITE.tsv.
 //
-// The second form reads these result files, and fails if the source contains a test that no make target
-// runs.
+// Without flags for go test, the systems suite omits the packages that have passed it for exactly this
+// tree, and ends with the packages that are still open. The other suites take no result from such a record.
+//
+// The second form runs a suite for the packages that differ from COMMIT, and for those that depend on them.
+//
+// The third form reads result files, and fails if the source contains a test that no make target runs.
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"rolekey/tests/harness/checkout"
 	"rolekey/tests/harness/suite"
 )
 
 func main() {
-	ok, err := runCommand(os.Args[1:])
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	context.AfterFunc(ctx, stop) // a second signal ends the program at once
+
+	ok, err := runCommand(ctx, os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testsum:", err)
 	}
@@ -40,15 +51,41 @@ func main() {
 	}
 }
 
-func runCommand(args []string) (ok bool, err error) {
-	if len(args) < 2 || isFlag(args[1]) {
-		return false, errors.New("want quick, slow or systems, and packages; or check, and files with results")
-	}
-	if args[0] == "check" {
+func runCommand(ctx context.Context, args []string) (ok bool, err error) {
+	switch {
+	case len(args) < 2 || isFlag(args[1]) || (args[0] == "changed" && len(args) < 3):
+		return false, errors.New("want quick, slow or systems, and packages; or changed, a commit and a suite; or check, and files with results")
+	case args[0] == "check":
 		return checkResults(os.Stdout, ".", args[1:])
+	case args[0] == "changed":
+		return testChanges(ctx, args[1], args[2], args[3:])
 	}
 
-	selected, err := suite.Parse(args[0])
+	patterns, flags := args[1:], []string(nil)
+	if i := slices.IndexFunc(patterns, isFlag); i >= 0 {
+		patterns, flags = patterns[:i], patterns[i:]
+	}
+	return testPackages(ctx, args[0], patterns, flags)
+}
+
+// testChanges runs a suite for the packages that the changes since the commit base may affect.
+func testChanges(ctx context.Context, base, suiteName string, flags []string) (ok bool, err error) {
+	packages, err := listChangedPackages(base)
+	if err != nil {
+		return false, err
+	}
+	if len(packages) == 0 {
+		fmt.Printf("No file differs from %s, so no test ran. To test commits, name an earlier one: make test-changed BASE=HEAD~1\n", base)
+		return true, nil
+	}
+
+	fmt.Printf("The changes since %s concern %d packages.\n", base, len(packages))
+	return testPackages(ctx, suiteName, packages, flags)
+}
+
+// testPackages runs a suite for the packages that match patterns, and prints the summary.
+func testPackages(ctx context.Context, suiteName string, patterns, flags []string) (ok bool, err error) {
+	selected, err := suite.Parse(suiteName)
 	if err != nil {
 		return false, err
 	}
@@ -57,21 +94,25 @@ func runCommand(args []string) (ok bool, err error) {
 		return false, err
 	}
 
-	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, overload: os.Getenv(overloadVar) == "1"}
+	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, flags: flags, overload: os.Getenv(overloadVar) == "1"}
 	if _, err := checkout.FindSSHD(); err != nil {
 		r.sshNotice = checkout.FormatSSHNotice(err)
 		fmt.Println(r.sshNotice)
 	}
 
-	patterns := args[1:]
-	if i := slices.IndexFunc(patterns, isFlag); i >= 0 {
-		patterns, r.flags = patterns[:i], patterns[i:]
+	// A flag such as -run may select only some tests of a package.
+	if selected == suite.Systems && len(flags) == 0 {
+		if err := r.resume("."); err != nil {
+			return false, err
+		}
 	}
 
-	if err := r.runPackages(patterns); err != nil {
+	if err := r.runPackages(ctx, patterns); ctx.Err() != nil {
+		r.addFailure("the run was interrupted")
+	} else if err != nil {
 		return false, err
 	}
-	return r.end(), writeResults(filepath.Join("bin", "test", args[0]+".tsv"), r.results)
+	return r.end(), writeResults(filepath.Join("bin", "test", suiteName+".tsv"), r.results)
 }
 
 func isFlag(arg string) bool { return strings.HasPrefix(arg, "-") }

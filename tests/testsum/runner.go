@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -28,6 +29,9 @@ type batch struct {
 	packages []string
 	flags    []string
 	env      []string
+
+	// inBackground makes the run use only the processor time that other processes leave over.
+	inBackground bool
 }
 
 // commonFlags are the arguments for every run of go test. The build flags match the Makefile's, so that
@@ -51,9 +55,20 @@ var suiteFlags = map[suite.Suite][]string{
 // for tests that start real daemons, because the daemons would inherit it.
 const lessGC = "GOGC=400"
 
+// resume makes the runner omit the packages that have passed for the tree at root, and record those that
+// pass.
+func (r *runner) resume(root string) (err error) {
+	if r.progress, err = openProgress(root); err != nil {
+		return fmt.Errorf("read which packages have passed: %w", err)
+	}
+	all, err := readOutput("go", "list", "-buildvcs=false", "-find", "./...")
+	r.allPackages = strings.Fields(string(all))
+	return err
+}
+
 // runPackages runs the tests of the packages that match patterns. Each package is scheduled according
 // to the mode that its testsum directive selects.
-func (r *runner) runPackages(patterns []string) error {
+func (r *runner) runPackages(ctx context.Context, patterns []string) error {
 	packages, tests, err := r.listPackages(patterns)
 	if err != nil {
 		return err
@@ -64,19 +79,23 @@ func (r *runner) runPackages(patterns []string) error {
 		raced, plain = nil, slices.Concat(plain, raced)
 	}
 
-	var g errgroup.Group
-	g.Go(func() error { return r.runWithRaceDetector(raced) })
-	g.Go(func() error { return r.runBatch(batch{packages: plain, env: []string{lessGC}}) })
+	var first, background errgroup.Group
 	for _, name := range packages[split] {
 		for _, part := range r.splitBatch(name, tests[name]) {
-			g.Go(func() error { return r.runBatch(part) })
+			g := &first
+			if part.inBackground {
+				g = &background
+			}
+			g.Go(func() error { return r.runBatch(ctx, part) })
 		}
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
+	first.Go(func() error { return r.runWithRaceDetector(ctx, raced) })
+	first.Go(func() error { return r.runBatch(ctx, batch{packages: plain, env: []string{lessGC}}) })
 
-	return r.runClusters(packages[long], packages[alone], tests)
+	if err = first.Wait(); err == nil {
+		err = r.runClusters(ctx, packages[long], packages[alone], tests)
+	}
+	return errors.Join(err, background.Wait())
 }
 
 // splitParts is the number of processes among which the tests of a package in mode "split" or "long"
@@ -84,19 +103,19 @@ func (r *runner) runPackages(patterns []string) error {
 // when the first part finishes.
 const splitParts = 4
 
-// splitBatch divides the tests of the package name among several runs of go test. For the quick suite
-// it returns a single run, since those tests are too short to justify linking the test binary
-// repeatedly.
+// splitBatch divides the tests of the package name among several runs of go test in the background. For
+// the quick suite it returns a single ordinary run, since those tests are too short to justify linking the
+// test binary repeatedly.
 func (r *runner) splitBatch(name string, tests []string) (batches []batch) {
 	env := []string{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=3GiB", "GODEBUG=gcshrinkstackoff=1"}
 	if r.suite == suite.Quick {
-		return []batch{{[]string{name}, nil, env}}
+		return []batch{{packages: []string{name}, env: env}}
 	}
+
 	for _, part := range listPartFlags(tests) {
-		// Run these tests under nice, so that they use only the CPU time left over by tests that depend
-		// on the real clock.
-		batches = append(batches, batch{[]string{name}, []string{"-exec=nice", part}, env})
+		batches = append(batches, batch{packages: []string{name}, flags: []string{part}, env: env, inBackground: true})
 	}
+	r.expectRuns(name, len(batches)-1) // listPackages has announced one
 	return batches
 }
 
@@ -128,18 +147,18 @@ func (r *runner) usesRaceDetector() bool {
 
 // runWithRaceDetector runs packages with the race detector. It then reruns, without the detector, the
 // tests that skipped themselves by calling suite.AvoidRaceDetector.
-func (r *runner) runWithRaceDetector(packages []string) error {
+func (r *runner) runWithRaceDetector(ctx context.Context, packages []string) error {
 	env := []string{lessGC, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50", checkout.RaceExperiment}
 	// The programs that tests build must not inherit the experiment.
 	flags := append(checkout.ListRaceFlags(), "-exec=env -u GOEXPERIMENT")
-	if err := r.runBatch(batch{packages, flags, env}); err != nil {
+	if err := r.runBatch(ctx, batch{packages: packages, flags: flags, env: env}); err != nil {
 		return err
 	}
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for name, tests := range r.listPostponed() {
 		g.Go(func() error {
-			return r.runBatch(batch{[]string{name}, []string{"-run=" + formatPattern(tests)}, []string{lessGC}})
+			return r.runBatch(ctx, batch{packages: []string{name}, flags: []string{"-run=" + formatPattern(tests)}, env: []string{lessGC}})
 		})
 	}
 	return g.Wait()
@@ -147,17 +166,21 @@ func (r *runner) runWithRaceDetector(packages []string) error {
 
 // runBatch runs go test once and adds the results to the summary. Failed tests are not an error; it
 // returns one only for a failure that the summary does not show, such as go test not starting.
-func (r *runner) runBatch(b batch) error {
+func (r *runner) runBatch(ctx context.Context, b batch) error {
 	if len(b.packages) == 0 {
 		return nil
 	}
 
-	cmd := exec.Command("go", slices.Concat(commonFlags, suiteFlags[r.suite], b.packages, r.flags, b.flags)...)
+	cmd := exec.CommandContext(ctx, "go", slices.Concat(commonFlags, suiteFlags[r.suite], b.packages, r.flags, b.flags)...)
 	cmd.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0", suite.Variable + "=" + string(r.suite)}, b.env)
 	cmd.Stderr = os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // go test then deletes its files
 
 	events, err := cmd.StdoutPipe()
-	if err == nil {
+	switch {
+	case err == nil && b.inBackground:
+		err = startInBackground(cmd)
+	case err == nil:
 		err = cmd.Start()
 	}
 	if err != nil {
@@ -172,17 +195,22 @@ func (r *runner) runBatch(b batch) error {
 }
 
 // listPackages returns the packages that match the patterns, grouped by mode, and the tests of each
-// package. If this suite does not build a package, the package's tests are counted as skipped.
+// package. If this suite does not build a package, the package's tests are counted as skipped. It omits
+// the packages that have passed in an earlier run, if the runner resumes one.
 func (r *runner) listPackages(patterns []string) (packages map[mode][]string, tests map[string][]string, err error) {
-	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
+	out, err := readOutput("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
 	if err != nil {
-		return nil, nil, fmt.Errorf("list the packages: %w", err)
+		return nil, nil, err
 	}
+
 	packages, tests = map[mode][]string{}, map[string][]string{}
 	for line := range strings.Lines(string(out)) {
 		name, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		if r.progress.hasPassed(name) {
+			r.resumed++
+			continue
+		}
+
 		source, err := readTestSource(dir)
 		if err != nil {
 			return nil, nil, err
@@ -195,6 +223,7 @@ func (r *runner) listPackages(patterns []string) (packages map[mode][]string, te
 
 		packages[source.mode] = append(packages[source.mode], name)
 		tests[name] = source.tests
+		r.expectRuns(name, 1)
 	}
 	return packages, tests, nil
 }

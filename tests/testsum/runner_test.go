@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"rolekey/tests/harness/suite"
@@ -40,7 +41,7 @@ func runSuite(t *testing.T, s suite.Suite) (output, results string) {
 	t.Helper()
 	var out strings.Builder
 	r := &runner{summary: &summary{out: &out, skips: &skipList{}}, suite: s}
-	if err := r.runPackages([]string{"./..."}); err != nil {
+	if err := r.runPackages(t.Context(), []string{"./..."}); err != nil {
 		t.Fatal(err)
 	}
 	r.end()
@@ -66,7 +67,11 @@ func TestEachSuiteRunsItsTests(t *testing.T) {
 		suite.Systems: "\n9 passed, 0 failed, 0 skipped\n",
 	} {
 		out, results := runSuite(t, s)
-		if !strings.HasSuffix(out, want) || strings.LastIndex(out, "PASS ") != strings.Index(out, "PASS rolekey/a ") {
+		_, afterA, _ := strings.Cut(out, "PASS rolekey/a ")
+		if s != suite.Quick {
+			afterA = strings.ReplaceAll(afterA, "PASS rolekey/s ", "") // it runs in the background
+		}
+		if !strings.HasSuffix(out, want) || strings.Contains(afterA, "PASS ") {
 			t.Errorf("%s: want package a at the end, and %q:\n%s", s, want, out)
 		}
 		if ok, err := checkResults(t.Output(), ".", []string{results}); err != nil || ok != (s != suite.Quick) {
@@ -114,6 +119,33 @@ func TestOneProcessorRunsOneClusterAtATime(t *testing.T) {
 	}
 }
 
+// TestVirtualTimeYields: a test in virtual time runs with the lowest priority, and a test with real daemons
+// does not wait for it. Each opens the FIFO, which blocks until the other does.
+func TestVirtualTimeYields(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	const header = "package p\nimport (`os`; `strings`; `testing`)\nvar _ = strings.Fields\n"
+	enterModule(t, map[string]string{
+		"a/a_test.go": header + modePrefix + `alone for a reason
+
+			func TestA(t *testing.T) { os.WriteFile("../fifo", nil, 0) }`,
+		"s/s_test.go": header + modePrefix + `split for a reason
+
+			func TestS(t *testing.T) {
+				os.ReadFile("../fifo")
+				stat, _ := os.ReadFile("/proc/self/stat")
+				if policy := strings.Fields(string(stat))[40]; policy != "5" { t.Error("want SCHED_IDLE, got", policy) }
+				group, err := os.ReadFile("/proc/self/autogroup")
+				if err == nil && !strings.HasSuffix(string(group), "nice 19\n") { t.Error("the session has", string(group)) }
+			}`,
+	})
+	if err := syscall.Mkfifo("fifo", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := runSuite(t, suite.Slow); !strings.HasSuffix(out, "\n2 passed, 0 failed, 0 skipped\n") {
+		t.Error(out)
+	}
+}
+
 func TestDataRaceFails(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.RequirePrograms(t, "gcc")
@@ -131,7 +163,7 @@ func TestDataRaceFails(t *testing.T) {
 func TestFailureOfGoIsAnError(t *testing.T) {
 	enterModule(t, map[string]string{"p/p_test.go": testFile("func TestA(*testing.T) {}")})
 	r := &runner{summary: &summary{out: t.Output()}, suite: suite.Quick, flags: []string{"-count=many"}}
-	if err := r.runPackages([]string{"./p"}); err == nil {
+	if err := r.runPackages(t.Context(), []string{"./p"}); err == nil {
 		t.Error("no test ran, and there is no error")
 	}
 }

@@ -11,7 +11,7 @@ import (
 // the maximum length of the list.
 const (
 	slow  = 5 * time.Second
-	shown = 15
+	shown = 20
 )
 
 // timing is how long a test took.

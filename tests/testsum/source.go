@@ -28,10 +28,12 @@ const (
 	noRace mode = "norace"
 	// split is the mode that divides a package's tests among several single-threaded processes, without
 	// the race detector. It is for tests that run in virtual time, where waking a second thread costs
-	// more than it gains.
+	// more than it gains. Such tests do not mind waiting, so except in the quick suite they run in the
+	// background from the start to the end, and use the processors while the other tests wait.
 	split mode = "split"
 	// alone is the mode for packages that start real daemons. The daemons' timeouts could expire under
-	// the load of other tests. So these packages run after all others, without the race detector.
+	// the load of other tests. So these packages run after those of the default mode and of
+	// "norace", and without the race detector.
 	alone mode = "alone"
 	// long is like the mode "alone", but for packages that take several minutes. These packages start
 	// before those in the mode "alone" and are split into parts, so that the suite does not end up
@@ -45,11 +47,16 @@ const modePrefix = "//testsum:"
 // suite saves time by not building the package.
 const noQuickComment = modePrefix + "noquick"
 
+// readsTreeComment is the directive that marks a package whose tests read files all over the tree. Any
+// change may affect them, whatever they import.
+const readsTreeComment = modePrefix + "readstree"
+
 // testSource is what the test files of one directory declare.
 type testSource struct {
-	mode    mode
-	noQuick bool
-	tests   []string // tests, fuzz targets, and examples with output
+	mode      mode
+	noQuick   bool
+	readsTree bool
+	tests     []string // tests, fuzz targets, and examples with output
 }
 
 // testName matches the functions that go test runs, and TestMain.
@@ -80,6 +87,10 @@ func (s *testSource) readComments(file *ast.File) error {
 		for _, comment := range group.List {
 			if comment.Text == noQuickComment {
 				s.noQuick = true
+				continue
+			}
+			if comment.Text == readsTreeComment {
+				s.readsTree = true
 				continue
 			}
 

@@ -38,6 +38,18 @@ type summary struct {
 	results                 []result
 	skipsByReason           map[string][]string // skip message -> tests that were skipped with it
 	sshNotice               string              // warning that sshd is missing; empty if it was found
+
+	// The following fields are set only if the run records its progress.
+	progress    *progress
+	allPackages []string // of the whole tree
+	resumed     int      // number of selected packages that had passed in an earlier run
+}
+
+// expectRuns calls progress.expectRuns. It is safe for concurrent use.
+func (s *summary) expectRuns(name string, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.progress.expectRuns(name, n)
 }
 
 // input collects the events from one run of go test. Each run is collected separately, because two runs
@@ -174,14 +186,20 @@ func (s *input) finish(e event) {
 	delete(s.packages, e.Package)
 	p.linkParents()
 
-	failedBefore, ran := s.failed, 0
+	failedBefore, ran, needsRerun := s.failed, 0, false
 	for _, name := range p.order {
 		t := p.tests[name]
 		s.results = append(s.results, result{e.Package, name, s.countTest(e.Package, name, t), t.took})
 		if t.verdict != skipped {
 			ran++
 		}
+		needsRerun = needsRerun || t.elsewhere == postponed
 	}
+
+	if needsRerun {
+		s.progress.expectRuns(e.Package, 1)
+	}
+	s.progress.finishRun(e.Package, e.Action != "fail" && s.failed == failedBefore)
 
 	if e.Action == "fail" {
 		s.anyFailed = true
@@ -295,7 +313,10 @@ func (s *summary) end() bool {
 	if len(s.failures) > 0 {
 		s.printf("\nfailed:\n  %s\n", strings.Join(s.failures, "\n  "))
 	}
-	if s.passed+s.failed == 0 {
+	if s.progress != nil {
+		s.progress.printOpen(s.out, s.allPackages)
+	}
+	if s.passed+s.failed+s.resumed == 0 {
 		s.printf("no test ran\n")
 		s.failed++
 	}

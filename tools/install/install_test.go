@@ -15,6 +15,7 @@ import (
 )
 
 //testsum:norace these tests check texts and scripts
+//testsum:readstree
 
 func TestMain(m *testing.M) {
 	checkout.DisableTestCache() // the tests run scripts

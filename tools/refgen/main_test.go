@@ -19,6 +19,7 @@ import (
 )
 
 //testsum:norace the package starts no goroutines
+//testsum:readstree
 
 func TestReferenceIsCurrent(t *testing.T) {
 	t.Chdir("../..")

@@ -134,8 +134,17 @@ func (a *Artifact) buildIn(root string) (string, error) {
 	return dir, os.WriteFile(stamp, []byte(sources), 0o644)
 }
 
-// hashSources returns a hash of Go's version, and of all files of the tree that a build may read.
+// HashTree returns a hash of Go's version, and of all files of the source tree at root.
+func HashTree(root string) (string, error) {
+	return hashFiles(root, func(string) bool { return true })
+}
+
+// hashSources is like HashTree, but covers only the files that a build may read.
 func hashSources(root string) (string, error) {
+	return hashFiles(root, func(path string) bool { return !strings.HasSuffix(path, "_test.go") })
+}
+
+func hashFiles(root string, includes func(path string) bool) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, runtime.Version())
 
@@ -149,7 +158,7 @@ func hashSources(root string) (string, error) {
 		}
 
 		info, err := fs.Stat(tree, path) // fails for dangling symlinks, such as editors' lock files
-		if err != nil || !info.Mode().IsRegular() || strings.HasSuffix(path, "_test.go") {
+		if err != nil || !info.Mode().IsRegular() || !includes(path) {
 			return nil
 		}
 

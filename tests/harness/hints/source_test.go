@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+//testsum:readstree
+
 // source is the syntax of the programs. It follows a command from its string literal to the places
 // where the command becomes advice, and collects the words that are printed with it. Names are
 // resolved without types, so functions of the same name count as one.
