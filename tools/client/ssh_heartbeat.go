@@ -22,6 +22,9 @@ const (
 
 	// maxMissed is the number of silent intervals after which a connection counts as dead.
 	maxMissed = 3
+	// maxMissedWithoutHeartbeats replaces maxMissed if no heartbeat has ever arrived, as when the login's
+	// shell discards standard error. It allows for the slowest answer of masterd.
+	maxMissedWithoutHeartbeats = 24
 )
 
 var errNodeSilent = errors.New("the node has stopped answering")
@@ -76,7 +79,11 @@ func (c watchedConn) Read(p []byte) (int, error) {
 			missed = 0
 		}
 
-		if missed >= maxMissed {
+		limit := maxMissed
+		if before == 0 {
+			limit = maxMissedWithoutHeartbeats
+		}
+		if missed >= limit {
 			return 0, errNodeSilent
 		}
 	}

@@ -17,7 +17,7 @@ func TestSilentNodeIsNoticed(t *testing.T) {
 		beats, want time.Duration
 	}{
 		{"heartbeats for an hour", time.Hour + time.Second, time.Hour + 20*time.Second},
-		{"no heartbeat at all", 0, 15 * time.Second},
+		{"a relay without heartbeats", 0, 2 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var count atomic.Int64
