@@ -21,6 +21,7 @@ import (
 // TestFreeze writes the archives, and the tests in frozen_test.go read them.
 const (
 	frozenFile     = "frozen.tar.gz"              // in testdata/VERSION
+	recoveredFile  = "recovered.tar.gz"           // beside it: the same cluster after a recovery and a snapshot
 	allLevelsFile  = "testdata/all-levels.tar.gz" // a cluster that has run each release in turn
 	frozenBackup   = "backup"                     // made after the last change; decrypted, so that it compresses
 	frozenIdentity = "bob.age"                    // decrypts the master's lock key
@@ -39,9 +40,20 @@ func TestFreeze(t *testing.T) {
 		return
 	}
 	forReleases(t, Releases(), func(t *testing.T, r Release) {
-		c := up(t, r, 5)
+		c := prepareLab(t, r, 5)
+		c.bringUpWithRecoveryKey()
 		c.populate()
-		c.freeze(filepath.Join("testdata", r.Version, frozenFile))
+		if !r.hasHistory() {
+			c.freeze(filepath.Join("testdata", r.Version, frozenFile), c.names(), nil)
+			return
+		}
+
+		// A recovery discards the log, so each archive has something that the other lacks.
+		c.addHistory()
+		c.freeze(filepath.Join("testdata", r.Version, frozenFile), c.names(), c.reportHistory)
+		c.recoverAlone()
+		c.provokeSnapshot()
+		c.freeze(filepath.Join("testdata", r.Version, recoveredFile), []string{"node2", "node4"}, c.reportHistory)
 	})
 	if os.Getenv("ROLEKEY_RELEASED") == findPrevious().Version {
 		t.Run("all levels", freezeAllLevels)
@@ -68,7 +80,7 @@ func freezeAllLevels(t *testing.T) {
 		c.changeRoles()
 		_ = c.try("gnt-cluster", "verify") // the job is stored whatever it finds
 	}
-	c.freeze(allLevelsFile)
+	c.freeze(allLevelsFile, c.names(), nil)
 }
 
 // commit runs a change on the master. Access that remains afterwards is no failure.
@@ -138,11 +150,12 @@ func (c *lab) listReporters() []string {
 	return commands
 }
 
-// freeze stops the cluster, and writes its archive to path.
-func (c *lab) freeze(path string) {
+// freeze stops the running nodes, and writes the cluster's archive to path. Unless addReports is nil,
+// it is called last before the nodes stop.
+func (c *lab) freeze(path string, running []string, addReports func(files map[string]frozenEntry)) {
 	c.t.Helper()
-	c.checkFurniture(c.names()...)
-	for _, node := range c.names() {
+	c.checkFurniture(running...)
+	for _, node := range running {
 		c.await(node+" is fresh", func() error { return c.fresh(node) })
 	}
 
@@ -154,10 +167,13 @@ func (c *lab) freeze(path string) {
 		out := c.runOnMaster(0, append(strings.Fields(command), "--json")...)
 		files[filepath.Join(frozenReports, command)] = frozenEntry{0o644, []byte(document.FindString(out))}
 	}
+	if addReports != nil {
+		addReports(files)
+	}
 
 	// Stop the master last, so that it cannot hand its role over and make another map.
 	master := c.master()
-	for _, node := range append(slices.DeleteFunc(c.names(), func(n string) bool { return n == master }), master) {
+	for _, node := range append(slices.DeleteFunc(running, func(n string) bool { return n == master }), master) {
 		c.must("stop", node)
 	}
 	c.collectFiles(files, frozenMaster, master)
@@ -171,7 +187,7 @@ type frozenEntry struct {
 	data []byte // the content of a file, or the target of a link
 }
 
-// collectFiles adds the state directory and root's SSH files of a node to files, below folder.
+// collectFiles adds the state directory, the audit logs and root's SSH files of a node to files, below folder.
 func (c *lab) collectFiles(files map[string]frozenEntry, folder, node string) {
 	c.t.Helper()
 	root := c.root(node)
@@ -196,8 +212,10 @@ func (c *lab) collectFiles(files map[string]frozenEntry, folder, node string) {
 		files[folder+strings.TrimPrefix(path, root)] = frozenEntry{info.Mode(), bytes.ReplaceAll(data, []byte(root), []byte(frozenRoot))}
 		return err
 	}
-	for _, dir := range []string{"var/lib/rolekey", "root/.ssh"} {
-		c.check(filepath.WalkDir(filepath.Join(root, dir), collect))
+	audit, err := filepath.Glob(filepath.Join(root, formatAuditFile("*")))
+	c.check(err)
+	for _, path := range append(audit, filepath.Join(root, "var/lib/rolekey"), filepath.Join(root, "root/.ssh")) {
+		c.check(filepath.WalkDir(path, collect))
 	}
 }
 

@@ -32,19 +32,36 @@ type frozen struct {
 	t      *testing.T
 	dir    string
 	backup *backup.Backup
+
+	// The master's newest snapshot, and the last entry of the log that it covers. checkLog sets both.
+	snapshot      *state.State
+	snapshotIndex uint64
 }
 
 // TestFrozenClusters opens what each release has stored, and compares it with what that release
 // has reported. No check depends on today's date.
 func TestFrozenClusters(t *testing.T) {
 	forReleases(t, Releases(), func(t *testing.T, r Release) {
-		checkFrozen(t, filepath.Join("testdata", r.Version, frozenFile), r)
+		f := checkFrozen(t, filepath.Join("testdata", r.Version, frozenFile), r)
+		if r.hasHistory() {
+			f.checkHistory()
+		}
 	})
+	for _, r := range Releases() {
+		if r.hasHistory() {
+			t.Run(r.Version+" recovered", func(t *testing.T) {
+				f := checkFrozen(t, filepath.Join("testdata", r.Version, recoveredFile), r)
+				f.checkHistory()
+				f.checkRecovery()
+			})
+		}
+	}
 	t.Run("all levels", func(t *testing.T) { checkFrozen(t, allLevelsFile, Releases()...) })
 }
 
-// checkFrozen checks the archive of a cluster that has run these releases, the oldest first.
-func checkFrozen(t *testing.T, archive string, releases ...Release) {
+// checkFrozen checks the archive of a cluster that has run these releases, the oldest first. It
+// returns the unpacked archive for further checks.
+func checkFrozen(t *testing.T, archive string, releases ...Release) *frozen {
 	t.Parallel()
 	f := &frozen{t: t, dir: t.TempDir()}
 	f.check(unpack(archive, f.dir))
@@ -62,6 +79,7 @@ func checkFrozen(t *testing.T, archive string, releases ...Release) {
 	f.checkLog(want)
 	f.checkNoded(frozenMaster)
 	f.checkNoded(frozenRegular)
+	return f
 }
 
 func (f *frozen) check(err error) {
@@ -298,6 +316,10 @@ func (f *frozen) applyEach(store *consensus.Store, snapshots *consensus.Snapshot
 	f.check(errors.Join(err, content.Close()))
 	s, err := state.DecodeSnapshot(encoded)
 	f.check(err)
+	again, err := state.EncodeSnapshot(s)
+	f.check(err)
+	f.compareBytes("the snapshot, read and written again", again, encoded)
+	f.snapshot, f.snapshotIndex = s, list[0].Index
 
 	passed := []int{s.FeatureLevel}
 	for index := list[0].Index + 1; index <= last; index++ {

@@ -111,6 +111,12 @@ func (c *lab) bringUp(more ...string) {
 	})
 }
 
+// bringUpWithRecoveryKey is bringUp for a cluster whose recovery key bob can decrypt.
+func (c *lab) bringUpWithRecoveryKey() {
+	c.t.Helper()
+	c.bringUp("--init-arg=--recovery-recipient", "--init-arg="+c.person.identity.Recipient().String())
+}
+
 // run runs the release's devcluster.
 func (c *lab) run(args ...string) (string, error) { return c.runWith(c.oldBin, "", args...) }
 

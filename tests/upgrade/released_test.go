@@ -38,7 +38,7 @@ func listSince(version string) []Release {
 }
 
 // firstPromised is the oldest release whose commands, exit codes, JSON and remote API must keep working.
-const firstPromised = "0.9.0"
+const firstPromised = "0.10.0"
 
 func writing() bool { return os.Getenv("ROLEKEY_RELEASED") != "" }
 

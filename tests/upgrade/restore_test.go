@@ -23,7 +23,7 @@ func TestSurvivorFollowsOldBackup(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("%s/held=%t", from.Version, held), func(t *testing.T) {
 				c := prepareLab(t, from, 4)
-				c.bringUp("--init-arg=--recovery-recipient", "--init-arg="+c.person.identity.Recipient().String())
+				c.bringUpWithRecoveryKey()
 				c.restoreWithSurvivor(held)
 			})
 		}
