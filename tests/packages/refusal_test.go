@@ -57,12 +57,12 @@ func wantRefusedMakeInstall(t *testing.T, m *machines.Machine) {
 	m.Must(t, "scripts/place.sh stage /root/image /usr /etc && [ -e image/usr/new ]")
 }
 
-// TestPackageLeadsThroughPreviousRelease upgrades a master and a regular node from 0.8.0, with the
+// TestPackageLeadsThroughPreviousRelease upgrades a master and a regular node from 0.9.0, with the
 // feature level held, by following the advice of the package's refusals.
 func TestPackageLeadsThroughPreviousRelease(t *testing.T) {
 	suite.Require(t, suite.Systems)
 	t.Parallel()
-	deb, old, previous := machines.Deb(t), buildWholeRelease(t, "0.8.0"), buildWholeRelease(t, "0.9.0")
+	deb, old, previous := machines.Deb(t), buildWholeRelease(t, "0.9.0"), buildWholeRelease(t, "0.10.0")
 	s := machines.Debian13.Start(t, "node1", "node2")
 	first, regular := s.Machines[0], s.Machines[1]
 	for _, m := range s.Machines {
@@ -73,20 +73,20 @@ func TestPackageLeadsThroughPreviousRelease(t *testing.T) {
 	first.Must(t, "touch /etc/rolekey/hold-feature-level")
 
 	for _, m := range s.Machines {
-		wantRefusedUpgrade(t, m, deb, "runs Rolekey 0.8.0")
+		wantRefusedUpgrade(t, m, deb, "runs Rolekey 0.9.0")
 	}
 
 	// The program is replaced while the old daemons go on running.
 	regular.Must(t, `printf '#!/bin/sh\nexit 101\n' | install /dev/stdin /usr/sbin/policy-rc.d`)
 	regular.Install(t, previous)
-	wantRefusedUpgrade(t, regular, deb, "runs Rolekey 0.8.0")
+	wantRefusedUpgrade(t, regular, deb, "runs Rolekey 0.9.0")
 	regular.Must(t, "rm /usr/sbin/policy-rc.d && systemctl restart rolekey-noded rolekey-masterd")
 
 	first.Install(t, previous)
-	first.Await(t, requireLevel(12))
-	advice := wantRefusedUpgrade(t, first, deb, "feature level 12")
+	first.Await(t, requireLevel(13))
+	advice := wantRefusedUpgrade(t, first, deb, "feature level 13")
 	first.Must(t, advice[0])
-	first.Await(t, advice[1]+" | grep 'feature level: 13'")
+	first.Await(t, advice[1]+" | grep 'feature level: 14'")
 
 	regular.Install(t, deb)
 	first.Install(t, deb)

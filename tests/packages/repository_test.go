@@ -24,7 +24,7 @@ import (
 // the same release.
 const (
 	firstVersion = "0.10.0"
-	firstLevel   = 13
+	firstLevel   = 14
 )
 
 // served is the web server's copy of the repository, on the machine apt.

@@ -38,7 +38,8 @@ func TestUpgradeWithGaneti(t *testing.T) {
 	c.checkCandidates("node1", "node2", "node3", "node4")
 	c.wants("gnt-node", "demote", "node4")
 	stored := c.readGanetiRecord()
-	if held := (wire.GanetiNode{Name: "node4.example", Role: cluster.GanetiCandidate, Held: true}); stored.Serial != 10 || !slices.Contains(stored.Nodes, held) {
+	held := wire.GanetiNode{Name: "node4.example", Role: cluster.GanetiCandidate, Held: true, Version: cluster.GanetiVersion{UUID: formatNodeUUID(4)}}
+	if stored.Serial != 10 || !slices.Contains(stored.Nodes, held) {
 		c.t.Fatalf("the release has stored %+v", stored)
 	}
 
