@@ -71,7 +71,9 @@ func loadSources(t *testing.T, patterns ...string) map[string]*source {
 func listPackages(t *testing.T, patterns []string) map[string]listedPackage {
 	t.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,DepOnly"}, patterns...)...)
+	args := []string{"list", "-buildvcs=false", "-trimpath", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,DepOnly"}
+	cmd := exec.Command("go", append(args, patterns...)...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as make builds, so that nothing is compiled twice
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
