@@ -26,7 +26,7 @@ import (
 	"rolekey/tests/harness/suite"
 )
 
-//testsum:alone these tests start real daemons
+//testsum:long these tests start real daemons
 
 func TestMain(m *testing.M) {
 	lab.Main(nil)

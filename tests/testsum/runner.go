@@ -187,7 +187,7 @@ func (r *runner) runBatch(ctx context.Context, b batch) error {
 		return fmt.Errorf("start go test: %w", err)
 	}
 
-	anyFailed, readErr := r.readEvents(events)
+	anyFailed, readErr := r.readEvents(events, b.inBackground)
 	if err := cmd.Wait(); err != nil && !anyFailed {
 		return errors.Join(readErr, fmt.Errorf("go test: %w", err))
 	}

@@ -18,6 +18,9 @@ const (
 type timing struct {
 	name string
 	took time.Duration
+
+	// inBackground is true if took includes long waits for a processor; see batch.inBackground.
+	inBackground bool
 }
 
 func seconds(s float64) time.Duration {
@@ -25,18 +28,25 @@ func seconds(s float64) time.Duration {
 }
 
 // timed adds the test of event e to s.slowest if it was slow. Subtests are not listed separately.
-func (s *summary) timed(e event) {
+func (s *input) timed(e event) {
 	if took := seconds(e.Elapsed); took >= slow && !strings.Contains(e.Test, "/") {
-		s.slowest = append(s.slowest, timing{e.Package + " " + e.Test, took})
+		s.slowest = append(s.slowest, timing{e.Package + " " + e.Test, took, s.inBackground})
 	}
 }
 
-// printSlowest prints the slowest tests.
+// printSlowest prints the slowest tests. Those that ran in the background have a list of their own,
+// because their times cannot be compared with the others.
 func (s *summary) printSlowest() {
 	slices.SortFunc(s.slowest, func(a, b timing) int { return cmp.Compare(b.took, a.took) })
-	for i, t := range s.slowest[:min(shown, len(s.slowest))] {
+	s.printTimings("slowest in the background, with their waits for a processor", true)
+	s.printTimings("slowest", false)
+}
+
+func (s *summary) printTimings(title string, inBackground bool) {
+	timings := slices.DeleteFunc(slices.Clone(s.slowest), func(t timing) bool { return t.inBackground != inBackground })
+	for i, t := range timings[:min(shown, len(timings))] {
 		if i == 0 {
-			s.printf("\nslowest:\n")
+			s.printf("\n%s:\n", title)
 		}
 		s.printf("  %8v %s\n", t.took, t.name)
 	}

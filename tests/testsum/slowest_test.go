@@ -22,3 +22,21 @@ func TestSlowest(t *testing.T) {
 		t.Errorf("got %s, want %s", out.String(), want)
 	}
 }
+
+func TestBackgroundTestsAreListedApart(t *testing.T) {
+	var out bytes.Buffer
+	s := &summary{out: &out}
+	for name, inBackground := range map[string]bool{"TestWaits": true, "TestWorks": false} {
+		event := `{"Action":"pass","Package":"m/p","Test":"` + name + `","Elapsed":7}`
+		if _, err := s.readEvents(strings.NewReader(event), inBackground); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	out.Reset()
+	s.printSlowest()
+	const want = "\nslowest in the background, with their waits for a processor:\n        7s m/p TestWaits\n\nslowest:\n        7s m/p TestWorks\n"
+	if out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}

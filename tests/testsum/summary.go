@@ -59,6 +59,8 @@ type input struct {
 	packages  map[string]*pkg
 	builds    map[string]*strings.Builder
 	anyFailed bool // a package of this run has failed
+
+	inBackground bool // see batch.inBackground
 }
 
 // pkg is a package whose tests are running.
@@ -80,8 +82,8 @@ type test struct {
 // readEvents adds the JSON output of one run of go test to the summary, and reports whether any package
 // in that run failed. It prints each package's result as soon as the package finishes. It is safe for
 // concurrent use.
-func (s *summary) readEvents(events io.Reader) (anyFailed bool, err error) {
-	in := &input{summary: s, packages: map[string]*pkg{}, builds: map[string]*strings.Builder{}}
+func (s *summary) readEvents(events io.Reader, inBackground bool) (anyFailed bool, err error) {
+	in := &input{summary: s, packages: map[string]*pkg{}, builds: map[string]*strings.Builder{}, inBackground: inBackground}
 	for r := bufio.NewReader(events); err == nil; {
 		var line []byte
 		line, err = r.ReadBytes('\n')

@@ -19,7 +19,7 @@ func sumEvents(out io.Writer, skips *skipList, runs ...io.Reader) (bool, error) 
 	var g errgroup.Group
 	for _, events := range runs {
 		g.Go(func() error {
-			_, err := s.readEvents(events)
+			_, err := s.readEvents(events, false)
 			return err
 		})
 	}
