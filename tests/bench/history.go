@@ -19,13 +19,8 @@ import (
 	"rolekey/tests/harness/lab"
 )
 
-const (
-	// historyShare is the target for the master's memory with a full history, as a share of the last release.
-	historyShare = 0.5
-
-	// historyWarmUp is the number of rounds that are not measured, because the heap still reflects masterd's start.
-	historyWarmUp = 4
-)
+// historyWarmUp is the number of rounds that are not measured, because the heap still reflects masterd's start.
+const historyWarmUp = 4
 
 // historyMemory holds the private memory of masterd after each role change, in MiB.
 type historyMemory struct{ master, voter []float64 }
@@ -49,7 +44,7 @@ func compareFullHistory(ctx context.Context, rounds int) error {
 	const figure = "master's private memory, role changes, full history: "
 	show(figure+last, "MiB", old.master)
 	slices.Sort(old.master)
-	showWithTarget(figure+"this code", "MiB", present.master, target(historyShare*median(old.master)))
+	showWithTarget(figure+"this code", "MiB", present.master, target(releaseShare*median(old.master)))
 	show("the same of another voter: "+last, "MiB", old.voter)
 	show("the same of another voter: this code", "MiB", present.voter)
 	return nil

@@ -6,9 +6,6 @@ import (
 	"slices"
 )
 
-// restShare is the most processor time that the daemons may use at rest, as a share of the last release.
-const restShare = 0.8
-
 const (
 	restLease    = 3 * idleWindow // the default lease, because beacons are work at rest
 	commonWindow = 2 * idleWindow // both clusters are measured for this time, which contains two beacons
@@ -49,7 +46,7 @@ func measureAtRest(ctx context.Context, removed person, old, present *fleet) err
 	}
 	before := showRates(old.name+": ", roles[:old.nodes], rates[:old.nodes])
 	after := showRates(present.name+": ", roles[old.nodes:], rates[old.nodes:])
-	showWithTarget("processor time at rest, one removed person / that of "+old.name, "times", []float64{after / before}, restShare)
+	showWithTarget("processor time at rest, one removed person / that of "+old.name, "times", []float64{after / before}, releaseShare)
 	return nil
 }
 

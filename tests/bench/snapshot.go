@@ -24,7 +24,6 @@ import (
 // The targets of the part "snapshot".
 const (
 	maxPeakPerByte = 4   // a new candidate's peak memory, divided by the size of the snapshot
-	maxSenderShare = 0.5 // the master's peak memory, as a share of the last release
 	maxDemoted     = 12  // MiB, at the latest demotedWait after the demotion
 	noSnapshot     = 0.5 // the count of snapshots is a whole number, and a target cannot be zero
 
@@ -243,7 +242,7 @@ func showTransfers(old, present *snapshotRun) {
 	showBoth("master's memory, 5 s after its start", "MiB", noTarget, func(r *snapshotRun) float64 { return r.senderAtRest })
 	showBoth("new candidate's memory, 5 s after its promotion", "MiB", noTarget, func(r *snapshotRun) float64 { return r.receiverAtRest })
 	showBoth("new candidate's peak memory / snapshot", "times", maxPeakPerByte, func(r *snapshotRun) float64 { return r.receiverPeak / r.size })
-	showBoth("master's peak memory while it sends", "MiB", target(old.senderPeak*maxSenderShare), func(r *snapshotRun) float64 { return r.senderPeak })
+	showBoth("master's peak memory while it sends", "MiB", target(old.senderPeak*releaseShare), func(r *snapshotRun) float64 { return r.senderPeak })
 	showBoth("snapshots read in a minute for a dead candidate", "", noSnapshot, func(r *snapshotRun) float64 { return r.reads })
 }
 
