@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -89,8 +88,8 @@ func listDependencies() (packages []listedPackage, err error) {
 }
 
 // findAffected returns the packages that contain one of the files, and those whose code or tests depend
-// on such a package. A file belongs to the nearest package above it. A test file or a file in testdata
-// affects only that package, and go.mod and go.sum affect all.
+// on such a package. A file belongs to the nearest package above it. A test file, a page or a file in
+// testdata affects only that package, and go.mod and go.sum affect all.
 func findAffected(packages []listedPackage, files []string) map[string]bool {
 	byName := map[string]listedPackage{}
 	for _, p := range packages {
@@ -105,7 +104,7 @@ func findAffected(packages []listedPackage, files []string) map[string]bool {
 		}
 		affected[name] = true
 
-		isForTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") || filepath.Ext(file) == ".rst"
+		isForTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") || path.Ext(file) == ".rst"
 		changed[name] = changed[name] || !isForTests
 	}
 	affectsAll := slices.Contains(files, "go.mod") || slices.Contains(files, "go.sum")
