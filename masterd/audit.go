@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"time"
@@ -12,6 +13,9 @@ import (
 
 // Reload opens the audit log again, because log rotation may have renamed the file.
 func (d *Daemon) Reload() { d.audit.Reopen() }
+
+// flushAudit waits until the audit log has the events of all changes that this node has applied.
+func (d *Daemon) flushAudit(ctx context.Context) error { return d.audit.Flush(ctx) }
 
 // Audit implements rapi.Backend.
 func (d *Daemon) Audit(lines int, since time.Time) ([]json.RawMessage, bool, error) {

@@ -34,6 +34,7 @@ func (m *member) newSessions() *logins.Sessions {
 		KeyLogins:   m.file(keyLoginsFile),
 		Origin:      func() time.Time { return m.keeper.Lease().Origin() },
 		Allowed:     m.listAllowedKeys,
+		Unseen:      m.configureUnseen(),
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -169,7 +170,10 @@ func (m *member) findOwner(fingerprint string) logins.Owner {
 	}
 
 	person, node := m.ssh.FindLastOwner(fingerprint)
-	return logins.Owner{Person: person, Node: node, IsFormer: person != "" || node != ""}
+	if person == "" && node == "" {
+		return logins.Owner{Comment: m.findUnmanagedComment(fingerprint)}
+	}
+	return logins.Owner{Person: person, Node: node, IsFormer: true}
 }
 
 // findKeyOwner returns the person or candidate that owns the SSH key with the given fingerprint,

@@ -2129,6 +2129,8 @@ components:
               kind: {type: string}
               name: {type: string}
               detail: {type: string}
+              since: {type: string, format: date-time, description: "The start of the period that a search of the audit logs lacks; absent if unknown."}
+              until: {type: string, format: date-time, description: "The end of that period; absent if it has not ended."}
         omitted: {type: integer, description: "Further subjects for which there was no room."}
         people: {type: array, items: {type: string}}
         text: {type: string}

@@ -19,6 +19,9 @@ type Owner struct {
 	Person string
 	Node   cluster.Name
 
+	// Comment is the comment of a key that Rolekey does not manage, if root's key files have or had that key.
+	Comment string
+
 	IsFormer bool // true if the map in force does not list the key
 }
 

@@ -233,6 +233,7 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
 	s.logged.addEntry(e)
 	s.logged.noteProgress(e.Monotonic)
+	s.noteSSHDLine(e)
 
 	// If sshd's settings are unknown, audit every login, but raise no alarm for another account.
 	d, err := s.cfg.SSHD(ctx)

@@ -67,7 +67,9 @@ func (s *Sessions) noteOpenLogins(r revocation, open []*login) {
 }
 
 // HasKeyLogins reports whether ListKeyLogins has something to report.
-func (s *Sessions) HasKeyLogins() bool { return s.keyLogins != nil && s.keyLogins.HasNews() }
+func (s *Sessions) HasKeyLogins() bool {
+	return s.keyLogins != nil && (s.keyLogins.HasNews() || s.hasUnseen())
+}
 
 // ListKeyLogins returns the logins with a key that have followed the given one, and forgets the others.
 func (s *Sessions) ListKeyLogins(ctx context.Context, after remaining.Position) rpc.KeyLoginsReply {
@@ -78,5 +80,8 @@ func (s *Sessions) ListKeyLogins(ctx context.Context, after remaining.Position) 
 	ctx, cancel := slack.WithTimeout(ctx, journalWait)
 	defer cancel()
 	s.keyLogins.AwaitJournal(ctx)
-	return s.keyLogins.ListAfter(after)
+
+	reply := s.keyLogins.ListAfter(after)
+	s.addUnseen(&reply)
+	return reply
 }

@@ -63,6 +63,8 @@ type Config struct {
 	KeyLogins string
 	Origin    func() time.Time
 
+	Unseen UnseenConfig
+
 	// NoSystemd is true if the machine does not run systemd. The processes that sessions have left
 	// running then cannot be listed. It is set only if the node has the machine to itself.
 	NoSystemd bool
@@ -111,6 +113,7 @@ type Sessions struct {
 	record      record
 	keyLogins   *keylogins.Queue // nil if there is no journal
 	logged      loginTable
+	unseen      unseenPeriods
 	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
 	quotas      loginQuotas
 	counter     loginCounter
@@ -145,6 +148,7 @@ type Sessions struct {
 func New(cfg Config) *Sessions {
 	s := newSessions(cfg)
 	s.load()
+	s.openUnseen()
 	if cfg.Journal != nil {
 		s.record.beginAudit(system.ReadMonotonic())
 		s.openKeyLogins()
@@ -210,11 +214,13 @@ func (s *Sessions) cleanUpUntilDone(ctx context.Context) error {
 // Run does the background work until ctx is done. It keeps searching for revoked logins while a
 // revocation is pending, and reads new logins from the journal if there is one.
 func (s *Sessions) Run(ctx context.Context) error {
-	if s.cfg.Journal == nil {
-		return s.repeatCleanups(ctx)
-	}
 	g := task.New(ctx)
 	g.Go("sweeps", s.repeatCleanups)
+	g.Go("unseen logins", s.watchUnseen)
+	if s.cfg.Journal == nil {
+		return g.Wait()
+	}
+
 	g.Go("journal", s.followJournal)
 	g.Go("key logins", s.keyLogins.Run)
 	g.Go("records", s.recordLogins)

@@ -20,8 +20,12 @@ const (
 	// candidates, and any current nodes that were missing from it. Both the node and the master log the event;
 	// on the master, "target" is the node.
 	MapOverruled Act = "map_overruled"
-	// Lines before this one could not be written; "count" is their number.
+	// Lines before this one could not be written; "count" is their number. Without "count", the disk has
+	// reported an error for the lines that were written from "after.first" on.
 	LinesLost Act = "lines_lost"
+	// The log's file was rotated or replaced. "after.first" is the time of the first line of the previous file,
+	// so that a search notices if that file is missing.
+	LogContinued Act = "log_continued"
 	// Lines about refused calls were omitted because of the rate limit; "count" is their number.
 	LinesLeftOut Act = "lines_left_out"
 )
@@ -63,8 +67,15 @@ const (
 	// process ID of sshd, and "after.key" is the fingerprint of the key that was used.
 	// The key's owner is in "person" if it is an administrator,
 	// or in "actor" if it is a node. A key that all candidates share is attributed to the first candidate.
-	// noded may fail to notice a login; see docs/audit.rst#what-you-can-rely-on.
+	// "after.comment" is the comment of a key that Rolekey does not manage. For a certificate, "after" also has
+	// its ID ("certificate"), its "serial" and the fingerprint of its CA ("authority").
+	//
+	// If the line has "count", it also stands for that many earlier logins with the same key. "after" then has
+	// the times of the "first" and the "last" login, and the clients' addresses ("from").
 	SSHLogin Act = "ssh_login"
+	// noded could not see logins from "after.first" to "after.last", so the log may lack some. Without
+	// "after.last", the period has not ended. "op" is the cause; see docs/audit.rst#when-logins-cannot-be-seen.
+	LoginsUnseen Act = "logins_unseen"
 	// noded stopped the leftover processes of the logind session "target", because root revoked a person's key
 	// with --kill-processes. "before" has the "key" and the "processes". "person" identifies the key's owner
 	// only if noded has not restarted since the revocation.
@@ -81,7 +92,8 @@ const (
 	NodeAccess Act = "node_access"
 	// Root's account has a key that Rolekey did not install. "target" is the file and line, and "after" has
 	// the fingerprint ("key"), the "comment", the names of its "options" and its expiry ("until"). An event
-	// with the outcome "failed" means that sshd may accept further keys, which noded cannot list.
+	// with the outcome "failed" means that sshd may accept further keys, which noded cannot list. Between two
+	// complete lists, "op" is "added" or "removed", and a removed key has its values in "before".
 	UnmanagedKey Act = "unmanaged_key"
 	// A new map or "noded deny" changed the access of "person" to this node. "op" is "added", "removed" or
 	// "changed". A person also counts as removed when their scope stops including this node. "before" and
@@ -162,6 +174,9 @@ const (
 	//     configuration and the changed node roles. "ganeti-report" shows how many problems Rolekey's check of
 	//     Ganeti found, and is logged when their codes, nodes or severities change.
 	ChangeCommitted Act = "change_committed"
+	// This candidate has not logged the changes after the Raft entry "after.first", up to the entry "index". That is
+	// normal for a new candidate, and for one that was down for long. Other candidates have logged them.
+	ChangesSkipped Act = "changes_skipped"
 	// A job was submitted. "target" has the form "job ID", and "op" is the job's summary. "after.ignore_hooks"
 	// is "true" if root gave --ignore-hooks.
 	JobSubmitted Act = "job_submitted"

@@ -62,6 +62,10 @@ func (d *disk) Sync() error {
 
 func (d *disk) Close() error { return nil }
 
+func (d *disk) IsReplaced() bool { return false }
+
+func (d *disk) FindStart() time.Time { return time.Time{} }
+
 func (d *disk) set(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -302,7 +306,7 @@ func TestReopen(t *testing.T) {
 		l.Write(Event{Act: MapAccepted, Target: "three"})
 		synctest.Wait()
 		old, now := decode(t, readFile(t, path+".1")), decode(t, readFile(t, path))
-		if len(old) != 2 || len(now) != 1 || now[0].Target != "three" {
+		if len(old) != 2 || len(now) != 2 || now[0].Act != LogContinued || now[1].Target != "three" {
 			t.Errorf("old %+v, new %+v", old, now)
 		}
 	})

@@ -12,16 +12,29 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Size limits of an audit line. Without Before and After, a line fits into MaxLine bytes even if every
-// byte of its text fields needs a JSON escape.
+// Size limits of an audit line.
 const (
-	MaxLine   = 12 << 10
-	maxText   = 256 // bytes per text field; the longest host name has 253
+	MaxLine = 12 << 10
+	MaxText = 256 // bytes per text field; the longest host name has 253
+
+	// maxValues and MaxText limit Before and After, but only in a line that would exceed MaxLine.
 	maxValues = 32
 )
 
+// MaxCountSpan is the longest time between the first and the last login that one SSHLogin event counts.
+const MaxCountSpan = time.Minute
+
 // Values describes the state of an object before or after an event, such as {"role": "regular"}.
 type Values map[string]string
+
+// FormatTime returns t as a value of an event, with the precision of a line's time.
+func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// ParseTime returns the time in the value with the given name, or the zero time if there is none.
+func (v Values) ParseTime(name string) time.Time {
+	t, _ := time.Parse(time.RFC3339Nano, v[name]) // the result is zero on error
+	return t.UTC()
+}
 
 // Caller identifies who requested an audited action.
 type Caller struct {
@@ -32,6 +45,7 @@ type Caller struct {
 	PeerDigest cluster.Digest // digest of the caller's certificate; zero if it has none
 	Remote     string         // the caller's address and port
 	RequestID  string         // ties the lines of one request together, on all machines
+	Reason     string         // why the caller made the request, in the caller's own words
 }
 
 type callerKey struct{}
@@ -62,6 +76,21 @@ type Event struct {
 	Version cluster.Version // version of the map that the action is based on; zero means the current map
 	Count   int64           // the number of occurrences, if one line represents several
 	Time    time.Time       // when the event happened; zero means now
+
+	// The following fields are set only for the events that every candidate logs; see Line.
+	Epoch, Index uint64
+	Follows      *Link
+}
+
+// Link is the evidence that a log has all events of a range of raft entries. The range begins after Index,
+// and ends with the entry of the line that has the link. The zero Link marks the first entry that the
+// candidates log at all.
+type Link struct {
+	// Index is that of the previous entry that had events, or of the last entry that the node has skipped.
+	Index uint64 `json:"index"`
+
+	// Time is not earlier than the time of any entry up to Index that had events.
+	Time time.Time `json:"time,omitzero"`
 }
 
 // Of returns a copy of e whose Outcome and Code are derived from err. A nil err gives OK.
@@ -120,12 +149,21 @@ type Line struct {
 	MapVersion string `json:"map_version,omitempty"`
 	// An ID that is the same in all lines that one request caused, on all nodes.
 	RequestID string `json:"request_id,omitempty"`
+	// The text that the caller gave with --reason, or with the remote API's parameter "reason".
+	Reason string `json:"reason,omitempty"`
 	// A number that depends on the event. If a rate limit kept lines out of the log, it is the number of those
 	// lines.
 	Count int64 `json:"count,omitempty"`
 	// True if a long value in this line was truncated, or if "before" and "after" were omitted because of
 	// their size.
 	Cut bool `json:"cut,omitempty"`
+	// For an event that every master candidate logs, the epoch in which the change was made.
+	Epoch uint64 `json:"epoch,omitempty"`
+	// For an event that every master candidate logs, the position of the change in the Raft log of its epoch.
+	Index uint64 `json:"index,omitempty"`
+	// An object with the "index" and "time" of the preceding change, in the last line of each change that
+	// every master candidate logs. A search uses it to find missing changes, and does not print it.
+	Follows *Link `json:"follows,omitempty"`
 }
 
 // outcome returns e.Outcome if it is set. Otherwise it returns Refused if e has an error code, and OK
@@ -140,25 +178,27 @@ func (e *Event) outcome() Outcome {
 	return OK
 }
 
-// encode returns l as JSON with a trailing newline. It drops Before and After if the line would exceed
-// MaxLine.
+// encode returns l as JSON with a trailing newline. If the line would exceed MaxLine, encode truncates the
+// values of Before and After, then drops them, and at last drops the reason.
 func (l *Line) encode() []byte {
-	b, err := json.Marshal(l)
-	if err == nil && len(b) >= MaxLine {
-		l.Before = nil
-		l.After = nil
+	if year := l.Time.Year(); year < 0 || year > 9999 { // JSON cannot encode such a time
+		l.Time = time.Time{}
 		l.Cut = true
-		b, err = json.Marshal(l)
 	}
 
-	if err != nil { // the time is outside the range of years that JSON encoding supports
-		l.Time = time.Time{}
-		l.Before = nil
-		l.After = nil
+	b, _ := json.Marshal(l) // the other members can always be encoded
+	for _, shorten := range []func(){
+		func() { l.Before, l.After = l.clipAll(l.Before), l.clipAll(l.After) },
+		func() { l.Before, l.After = nil, nil },
+		func() { l.Reason = "" },
+	} {
+		if len(b) < MaxLine {
+			break
+		}
+		shorten()
 		l.Cut = true
 		b, _ = json.Marshal(l)
 	}
-
 	return append(b, '\n')
 }
 
@@ -169,6 +209,10 @@ func (l *Line) fillFrom(e Event) {
 	l.Code = e.Code
 	l.UID = e.UID
 	l.Count = e.Count
+	l.Before, l.After = e.Before, e.After
+	l.Epoch, l.Index = e.Epoch, e.Index
+	l.Follows = e.Follows
+	l.Reason = safetext.CutText(e.Reason, MaxText, "")
 
 	for _, t := range []struct {
 		to   *string
@@ -176,7 +220,6 @@ func (l *Line) fillFrom(e Event) {
 	}{{&l.Actor, e.Actor}, {&l.Person, e.Person}, {&l.Remote, e.Remote}, {&l.Op, e.Op}, {&l.Target, e.Target}, {&l.RequestID, e.RequestID}} {
 		*t.to = l.clip(t.from)
 	}
-	l.Before, l.After = l.clipAll(e.Before), l.clipAll(e.After)
 
 	if !e.PeerNode.IsZero() {
 		l.PeerNode = e.PeerNode.String()
@@ -189,13 +232,13 @@ func (l *Line) fillFrom(e Event) {
 	}
 }
 
-// clip truncates s to at most maxText bytes, at a character boundary. It sets l.Cut if s was too long.
+// clip truncates s to at most MaxText bytes, at a character boundary. It sets l.Cut if s was too long.
 func (l *Line) clip(s string) string {
-	if len(s) <= maxText {
+	if len(s) <= MaxText {
 		return s
 	}
 	l.Cut = true
-	return strings.Clone(safetext.CutText(s, maxText, ""))
+	return strings.Clone(safetext.CutText(s, MaxText, ""))
 }
 
 func (l *Line) clipAll(v Values) Values {

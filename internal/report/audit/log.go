@@ -19,6 +19,7 @@ const (
 	retryPause   = 2 * time.Second // delay before retrying a failed write
 	syncPause    = time.Second     // the longest time before a written line is synced to disk
 	flushTimeout = 2 * time.Second // how long Run waits at shutdown for the queue to be written
+	stallTime    = time.Minute     // how long a line may wait without an error before the log counts as failing
 )
 
 // Config configures a log.
@@ -50,7 +51,14 @@ type queue struct {
 	bytes          int   // size of all unwritten lines, including those that the writer has taken
 	unreportedLost int64 // number of lost lines not yet reported in the log file
 	reopen         bool
-	wake           chan struct{}
+	flushes        []chan error // the calls of Flush that wait for the writer's next round
+	progressed     time.Time    // when a line was last written, or was queued while no other waited
+	failed         time.Time    // the first error since the last success; zero while the log works
+
+	wake     chan struct{} // wakes the writer
+	hurry    chan struct{} // ends the writer's pause after an error
+	replaced chan struct{} // see Log.WatchReplacements
+	drained  task.Bell     // rings when the writer has written all lines
 }
 
 // New returns a log. Until Run is called, lines wait in the queue.
@@ -66,7 +74,13 @@ func New(cfg Config) *Log {
 	}
 
 	return &Log{
-		queue:   &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newRateLimits()},
+		queue: &queue{
+			cfg:      cfg,
+			shares:   newRateLimits(),
+			wake:     make(chan struct{}, 1),
+			hurry:    make(chan struct{}, 1),
+			replaced: make(chan struct{}, 1),
+		},
 		node:    func() string { return "" },
 		version: func() cluster.Version { return cluster.Version{} },
 	}
@@ -133,6 +147,9 @@ func (q *queue) push(b []byte) {
 		q.lost.Add(1)
 		return
 	}
+	if q.bytes == 0 {
+		q.progressed = time.Now()
+	}
 	q.lines = append(q.lines, b)
 	q.bytes += len(b)
 	task.Poke(q.wake)
@@ -146,7 +163,7 @@ func (l *Log) Lost() int64 {
 	return l.lost.Load()
 }
 
-// Reopen opens the file again before the next line, in case it was renamed.
+// Reopen opens the file again at once, in case it was renamed.
 func (l *Log) Reopen() {
 	if l == nil {
 		return
@@ -155,6 +172,7 @@ func (l *Log) Reopen() {
 	defer l.mu.Unlock()
 	l.reopen = true
 	task.Poke(l.wake)
+	task.Poke(l.hurry)
 }
 
 // Start runs the log in the background, and returns a function that stops the log. Call that function

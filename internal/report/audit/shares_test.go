@@ -68,7 +68,7 @@ func TestFloodLosesNoChange(t *testing.T) {
 				l.Write(Event{Act: RAPICalled, Op: "PUT", Caller: Caller{Actor: "user jack (RAPI)", Remote: "192.0.2.1:7"}})
 			}
 			e := refusal(RAPICalled, fmt.Sprintf("10.%d.%d.1:1", i/250%250, i%250))
-			e.Target = string(slices.Repeat([]byte{1}, maxText)) // makes the line as long as possible
+			e.Target = string(slices.Repeat([]byte{1}, MaxText)) // makes the line as long as possible
 			l.Write(e)
 		}
 		close(d.hang)

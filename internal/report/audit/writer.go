@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"rolekey/internal/task"
 )
 
 // writer holds the state of the goroutine that moves lines from the queue to the log file. No other
@@ -13,10 +15,15 @@ type writer struct {
 	node func() string
 	end  chan struct{}
 
-	file    file      // the log file; nil while it is closed
-	dirty   time.Time // time of the oldest unsynced write; zero if everything is synced
-	failing bool      // an error has occurred since the last successful write
-	rest    [][]byte
+	file  file      // the log file; nil while it is closed
+	dirty time.Time // time of the oldest unsynced write; zero if everything is synced
+	rest  [][]byte  // the lines that were taken from the queue, and are not written yet
+
+	// start is the time of the first line of the file that got the last line. It is zero if that is unknown.
+	start time.Time
+
+	// doubted is the time of the oldest write whose sync has failed, until the log has reported that.
+	doubted time.Time
 }
 
 // run writes queued lines until w.end is closed. It then tries once to write the remaining lines, and
@@ -32,18 +39,14 @@ func (w *writer) run() {
 			return
 		}
 
+		wake := w.wake
+		if !ok { // after an error, wait out the retry delay even if new lines arrive
+			wake = w.hurry
+		}
 		timer.Reset(w.pause(ok))
 		select {
-		case <-w.wake:
-			if !ok { // after an error, wait out the retry delay even if new lines arrive
-				select {
-				case <-timer.C:
-				case <-w.end:
-					ending = true
-				}
-			}
+		case <-wake:
 		case <-timer.C:
-			w.sync()
 		case <-w.end:
 			ending = true
 		}
@@ -70,22 +73,64 @@ func (w *writer) pause(ok bool) time.Duration {
 	return pause
 }
 
-// round writes lines until the queue is empty and returns true, or returns false at the first error.
-// ending is true for the final round at shutdown.
+// round writes all queued lines, syncs the file if that is due, and answers the calls of Flush. It returns false
+// after an error. ending is true for the final round at shutdown.
 func (w *writer) round(ending bool) bool {
+	w.mu.Lock()
+	flushes, reopen := w.flushes, w.reopen
+	w.flushes = nil
+	w.reopen = false
+	w.mu.Unlock()
+
+	isReplaced := !reopen && w.file != nil && w.file.IsReplaced()
+	if reopen || isReplaced {
+		w.close()
+	}
+	if isReplaced {
+		task.Poke(w.replaced)
+	}
+
+	err := w.writeAll(ending)
+	isSyncDue := !w.dirty.IsZero() && time.Since(w.dirty) >= syncPause
+	if err == nil && (isSyncDue || len(flushes) > 0) {
+		err = w.sync()
+	}
+
+	w.noteResult(err)
+	for _, done := range flushes {
+		done <- err
+	}
+	return err == nil
+}
+
+// writeAll writes lines until the queue is empty. It opens the file even if no line waits, so that a failure
+// shows before a line depends on the file.
+func (w *writer) writeAll(ending bool) error {
+	if w.file == nil && w.cfg.Path != "" {
+		f, err := w.cfg.open(w.cfg.Path)
+		if err != nil {
+			return err
+		}
+		w.file = f
+	}
+
 	for {
 		if len(w.rest) == 0 {
 			w.take(ending)
 		}
 		if len(w.rest) == 0 {
-			return true
+			w.drained.Ring()
+			return nil
 		}
 
 		if err := w.write(w.rest[0]); err != nil {
-			w.fail(err)
-			return false
+			return err
 		}
-		w.written(len(w.rest[0]))
+
+		w.mu.Lock()
+		w.bytes -= len(w.rest[0])
+		w.progressed = time.Now()
+		w.mu.Unlock()
 		w.rest = w.rest[1:]
 	}
 }
@@ -95,25 +140,23 @@ func (w *writer) round(ending bool) bool {
 // due. The parameter ending is true at shutdown, and makes that report due immediately.
 func (w *writer) take(ending bool) {
 	w.mu.Lock()
-	reopen := w.reopen
 	lost := w.unreportedLost
 	left := int64(0)
 	w.rest = w.lines
 	w.lines = nil
-	w.reopen = false
 	w.unreportedLost = 0
 	if due, any := w.shares.due(); any && (due == 0 || ending) {
 		left, w.shares.left = w.shares.left, 0
 	}
 	w.mu.Unlock()
 
-	if reopen {
-		w.close() // close waits for the disk, so it is called without holding w.mu
-	}
-
 	if lost > 0 {
 		w.cfg.Log.Warn("audit lines were lost because the disk did not take them", zap.Int64("count", lost))
 		w.appendOwnEvent(Event{Act: LinesLost, Outcome: Failed, Count: lost})
+	}
+	if !w.doubted.IsZero() {
+		w.appendOwnEvent(Event{Act: LinesLost, Outcome: Failed, After: Values{"first": FormatTime(w.doubted)}})
+		w.doubted = time.Time{}
 	}
 	if left > 0 {
 		w.appendOwnEvent(Event{Act: LinesLeftOut, Count: left})
@@ -130,67 +173,70 @@ func (w *writer) appendOwnEvent(e Event) {
 	w.mu.Unlock()
 }
 
+// write writes one line to the open file. If the previous line went to another file, a LogContinued event
+// precedes it.
 func (w *writer) write(b []byte) error {
-	if w.file == nil {
-		f, err := w.cfg.open(w.cfg.Path)
-		if err != nil {
-			return err
-		}
-		w.file = f
+	if !w.start.IsZero() && !w.start.Equal(w.file.FindStart()) {
+		continued := w.encode(w.node(), Event{Act: LogContinued, After: Values{"first": FormatTime(w.start)}})
+		b = append(continued, b...)
 	}
-	_, err := w.file.Write(b)
-	return err
-}
+	if _, err := w.file.Write(b); err != nil {
+		return err
+	}
 
-// written records a successful write.
-func (w *writer) written(n int) {
-	w.mu.Lock()
-	w.bytes -= n
-	w.mu.Unlock()
+	w.start = w.file.FindStart()
 	if w.dirty.IsZero() {
 		w.dirty = time.Now()
 	}
-	if w.failing {
-		w.failing = false
-		w.cfg.Log.Info("audit log is written again", zap.String("path", w.cfg.Path))
-	}
+	return nil
 }
 
-// fail logs err, unless the writer is already failing, and closes the file. The next write reopens the
-// file, which terminates any partially written line.
-func (w *writer) fail(err error) {
-	if !w.failing {
-		w.failing = true
+// noteResult records whether a round has succeeded, and reports a change in the daemon's own log. After an
+// error it closes the file. The next round reopens the file, which terminates any partially written line.
+func (w *writer) noteResult(err error) {
+	w.mu.Lock()
+	wasFailing := !w.failed.IsZero()
+	if err == nil {
+		w.failed = time.Time{}
+	} else if !wasFailing {
+		w.failed = time.Now()
+	}
+	w.mu.Unlock()
+
+	switch {
+	case err == nil && wasFailing:
+		w.cfg.Log.Info("audit log is written again", zap.String("path", w.cfg.Path))
+	case err != nil && !wasFailing:
 		w.cfg.Log.Error("audit log cannot be written; lines wait, and the newest are lost when there are too many", zap.Error(err))
 	}
-	w.close()
+	if err != nil {
+		w.close()
+	}
 }
 
-func (w *writer) sync() {
+func (w *writer) sync() error {
 	if w.file == nil || w.dirty.IsZero() {
-		return
+		return nil
+	}
+
+	err := w.file.Sync()
+	if err != nil && w.doubted.IsZero() {
+		w.doubted = w.dirty
 	}
 	w.dirty = time.Time{}
-	if err := w.file.Sync(); err != nil {
-		w.fail(err)
-	}
+	return err
 }
 
 func (w *writer) close() {
 	if w.file == nil {
 		return
 	}
-
-	f := w.file
-	if !w.dirty.IsZero() {
-		w.dirty = time.Time{}
-		if err := f.Sync(); err != nil {
-			w.cfg.Log.Warn("audit log is not on the disk yet", zap.Error(err))
-		}
+	if err := w.sync(); err != nil {
+		w.cfg.Log.Warn("audit log is not on the disk yet", zap.Error(err))
 	}
 
-	w.file = nil
-	if err := f.Close(); err != nil {
+	if err := w.file.Close(); err != nil {
 		w.cfg.Log.Warn("cannot close audit log", zap.Error(err))
 	}
+	w.file = nil
 }

@@ -27,6 +27,7 @@ type Query struct {
 	Person    string      `json:"person,omitempty"`
 	Acts      []audit.Act `json:"acts,omitempty"`
 	RequestID string      `json:"request_id,omitempty"`
+	About     string      `json:"about,omitempty"` // a node's full or short name; the node need not exist any more
 	Limit     int         `json:"limit"` // if more events match, the result has the newest ones
 }
 
@@ -125,6 +126,16 @@ type Holder struct {
 	// Details has the other values that the log records for the holder, such as "from", "until" or
 	// "comment".
 	Details audit.Values `json:"details,omitempty"`
+
+	// Periods says when the holder could log in with these keys and details, the earliest period first. It is
+	// empty if the node runs a release that does not tell.
+	Periods []AccessPeriod `json:"periods,omitempty"`
+}
+
+// AccessPeriod is a part of a day in which a Holder could log in.
+type AccessPeriod struct {
+	Since time.Time `json:"since,omitzero"` // zero if the holder had access when the day began
+	Until time.Time `json:"until,omitzero"` // zero if the holder had access when the day ended, or still has it
 }
 
 // Access lists who could log in as root on one node at any time of one day.

@@ -7,4 +7,6 @@ const (
 	AuditGap        Code = "audit-gap"
 	AuditLimit      Code = "audit-limit"
 	AuditLocal      Code = "audit-local"
+	AuditPending    Code = "audit-pending"
+	AuditNoPerson   Code = "audit-no-person"
 )

@@ -40,6 +40,10 @@ type Subject struct {
 	// Detail is information that applies only to this subject, such as a line number or a message from
 	// the node.
 	Detail string `json:"detail,omitempty"`
+	// Since and Until bound the period that a search of the audit logs lacks for this subject. Each is zero if
+	// the period has no known start or end.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Finding describes one problem and all the subjects that it affects. Unless Advisory is set, a finding
@@ -69,7 +73,7 @@ type Finding struct {
 
 // AboutNode returns the subjects of a finding about one node.
 func AboutNode[T ~string](name T, detail string) []Subject {
-	return []Subject{{KindNode, string(name), detail}}
+	return []Subject{{Kind: KindNode, Name: string(name), Detail: detail}}
 }
 
 // About returns subjects of one kind, without details.
