@@ -12,7 +12,7 @@ import (
 )
 
 // SearchAudit implements rapi.Backend.
-func (d *Daemon) SearchAudit(ctx context.Context, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
+func (d *Daemon) SearchAudit(ctx context.Context, s *state.State, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
 	m, err := d.running()
 	if err != nil {
 		return wire.AuditEvents{}, err
@@ -21,7 +21,7 @@ func (d *Daemon) SearchAudit(ctx context.Context, nodes []*state.Node, q auditse
 }
 
 // ListAuditAccess implements rapi.Backend.
-func (d *Daemon) ListAuditAccess(ctx context.Context, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
+func (d *Daemon) ListAuditAccess(ctx context.Context, s *state.State, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
 	m, err := d.running()
 	if err != nil {
 		return wire.AuditAccess{}, err

@@ -37,8 +37,8 @@ func (a *api) searchAuditLogs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.planSearch(r, func(nodes []*state.Node) (any, error) {
-		found, err := a.b.SearchAudit(r.Context(), nodes, q)
+	return a.planSearch(r, func(s *state.State, nodes []*state.Node) (any, error) {
+		found, err := a.b.SearchAudit(r.Context(), s, nodes, q)
 		if err != nil {
 			return nil, err
 		}
@@ -85,12 +85,14 @@ func (a *api) listAuditAccess(r *http.Request) (any, error) {
 		return nil, refuseValue("on", "the day has not begun in UTC")
 	}
 
-	return a.planSearch(r, func(nodes []*state.Node) (any, error) { return a.b.ListAuditAccess(r.Context(), nodes, day) })
+	return a.planSearch(r, func(s *state.State, nodes []*state.Node) (any, error) {
+		return a.b.ListAuditAccess(r.Context(), s, nodes, day)
+	})
 }
 
 // planSearch returns the slowWork that calls search with the nodes that r names, or else with all nodes.
 // That includes nodes that are set offline, since their noded may still be running.
-func (a *api) planSearch(r *http.Request, search func([]*state.Node) (any, error)) (any, error) {
+func (a *api) planSearch(r *http.Request, search func(*state.State, []*state.Node) (any, error)) (any, error) {
 	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
@@ -104,7 +106,7 @@ func (a *api) planSearch(r *http.Request, search func([]*state.Node) (any, error
 	}
 
 	return slowWork(func() (any, error) {
-		out, err := search(nodes)
+		out, err := search(s, nodes)
 		// If the master has changed meanwhile, the nodes have refused this one, and are not at fault.
 		return out, cmp.Or(a.checkLeadership(r), err)
 	}), nil

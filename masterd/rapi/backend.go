@@ -108,12 +108,12 @@ type Backend interface {
 	// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and returns those
 	// that still have not.
 	ConfirmMap(ctx context.Context) ([]state.Unreachable, error)
-	// SearchAudit asks the given nodes for the events in their audit logs that match q, and merges them.
+	// SearchAudit asks the given nodes of s for the events in their audit logs that match q, and merges them.
 	// Another search can start only when ctx is done, which must be once the answer has been sent.
-	SearchAudit(ctx context.Context, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error)
+	SearchAudit(ctx context.Context, s *state.State, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error)
 	// ListAuditAccess is like SearchAudit, but asks who could log in as root on the day that begins at
 	// the given time.
-	ListAuditAccess(ctx context.Context, nodes []*state.Node, day time.Time) (wire.AuditAccess, error)
+	ListAuditAccess(ctx context.Context, s *state.State, nodes []*state.Node, day time.Time) (wire.AuditAccess, error)
 }
 
 // AdmitSpec holds the parameters for a join token, which lets one node join the cluster.

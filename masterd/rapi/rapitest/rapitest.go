@@ -285,7 +285,7 @@ func (b *Backend) Audit(lines int, since time.Time) ([]json.RawMessage, bool, er
 }
 
 // SearchAudit implements rapi.Backend. It calls OnSearch, and finds nothing.
-func (b *Backend) SearchAudit(_ context.Context, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
+func (b *Backend) SearchAudit(_ context.Context, _ *state.State, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
 	if b.OnSearch != nil {
 		b.OnSearch(nodes, q)
 	}
@@ -294,8 +294,8 @@ func (b *Backend) SearchAudit(_ context.Context, nodes []*state.Node, q auditsea
 
 // ListAuditAccess implements rapi.Backend. It calls OnSearch with a query that starts at day, and finds
 // nothing.
-func (b *Backend) ListAuditAccess(ctx context.Context, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
-	_, err := b.SearchAudit(ctx, nodes, auditsearch.Query{Since: day})
+func (b *Backend) ListAuditAccess(ctx context.Context, s *state.State, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
+	_, err := b.SearchAudit(ctx, s, nodes, auditsearch.Query{Since: day})
 	return wire.AuditAccess{Nodes: []auditsearch.Access{}}, err
 }
 
