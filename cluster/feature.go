@@ -37,7 +37,8 @@ package cluster
 //	14 who set each password of the remote API; join tokens, API users and recipient
 //	   keys end with a person's access; the keys that nodes have held; dormant CAs;
 //	   narrowed certificates; verify's open findings; an older configuration of Ganeti
-//	15 no format yet; the additions of release 0.11.0 belong here
+//	15 the person, address and reason of each command and the reason of a job; every
+//	   candidate logs the history of changes
 const FeatureLevel = 15
 
 // MinFeatureLevel is the lowest feature level at which this build changes a cluster. It is the level of
