@@ -17,7 +17,7 @@ func (d *Daemon) SearchAudit(ctx context.Context, s *state.State, nodes []*state
 	if err != nil {
 		return wire.AuditEvents{}, err
 	}
-	return d.searcher.SearchEvents(ctx, calls{m}, nodes, q)
+	return d.searcher.SearchEvents(ctx, calls{m}, s, nodes, q)
 }
 
 // ListAuditAccess implements rapi.Backend.
@@ -26,7 +26,7 @@ func (d *Daemon) ListAuditAccess(ctx context.Context, s *state.State, nodes []*s
 	if err != nil {
 		return wire.AuditAccess{}, err
 	}
-	return d.searcher.ListAccess(ctx, calls{m}, nodes, day)
+	return d.searcher.ListAccess(ctx, calls{m}, s, nodes, day)
 }
 
 // CheckNode implements logsearch.Nodes.

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -25,14 +27,16 @@ func (m *member) serveAuditSearch(ctx context.Context, q *rpc.Request) (any, err
 	}
 
 	logs := []auditsearch.Log{
-		{Daemon: "noded", Path: m.cfg.Paths.NodedAudit()},
-		{Daemon: "masterd", Path: m.cfg.Paths.MasterdAudit()},
+		{Daemon: "noded", Path: m.cfg.Paths.NodedAudit(), Node: m.name()},
+		{Daemon: "masterd", Path: m.cfg.Paths.MasterdAudit(), Node: m.name()},
 	}
 	return m.runSearch(ctx, func() ([]byte, error) {
+		waiting := m.completeLogs(ctx, query.SelectsLogins())
 		result, err := auditsearch.Search(ctx, logs, query)
 		if err != nil {
 			return nil, err
 		}
+		result.Gaps = append(result.Gaps, waiting...)
 		return rpc.EncodeAuditResult(result)
 	})
 }
@@ -46,13 +50,54 @@ func (m *member) serveAuditAccess(ctx context.Context, q *rpc.Request) (any, err
 
 	log := auditsearch.Log{Daemon: "noded", Path: m.cfg.Paths.NodedAudit()}
 	return m.runSearch(ctx, func() ([]byte, error) {
+		waiting := flushAudit(ctx, m.audit)
 		access, err := auditsearch.ListAccess(ctx, log, request.Day)
 		if err != nil {
 			return nil, err
 		}
+		access.Gaps = append(access.Gaps, waiting...)
 		access.Node = m.name()
 		return rpc.EncodeAuditAccess(access)
 	})
+}
+
+// serveAuditComplete prepares the logs for a command that reads them on this machine.
+func (d *Daemon) serveAuditComplete(ctx context.Context, _ *struct{}) (any, error) {
+	if m := d.runningMember(); m != nil {
+		return rpc.AuditCompleteReply{Gaps: m.completeLogs(ctx, true)}, nil
+	}
+	return rpc.AuditCompleteReply{Gaps: flushAudit(ctx, d.audit)}, nil
+}
+
+// completeTime is how long a search waits for each step that brings a log up to date.
+const completeTime = 10 * time.Second
+
+// completeLogs has both daemons write the events that have happened up to now, and returns gaps for those that are
+// still missing. withLogins says whether that includes the logins in the journal.
+func (m *member) completeLogs(ctx context.Context, withLogins bool) (gaps []auditsearch.Gap) {
+	await := func(step func(context.Context) error) bool {
+		ctx, cancel := slack.WithTimeout(ctx, completeTime)
+		defer cancel()
+		return step(ctx) == nil
+	}
+
+	if withLogins && !await(m.logins.CatchUp) {
+		gaps = append(gaps, auditsearch.Gap{Kind: auditsearch.JournalUnread, Daemon: "noded"})
+	}
+	if !await(m.flushMasterdAudit) {
+		gaps = append(gaps, auditsearch.Gap{Kind: auditsearch.Unwritable, Daemon: "masterd"})
+	}
+	return append(gaps, flushAudit(ctx, m.audit)...)
+}
+
+// flushAudit writes the lines that wait for noded's log. It returns a gap if that fails.
+func flushAudit(ctx context.Context, log *audit.Log) []auditsearch.Gap {
+	ctx, cancel := slack.WithTimeout(ctx, completeTime)
+	defer cancel()
+	if log.Flush(ctx) == nil {
+		return nil
+	}
+	return []auditsearch.Gap{{Kind: auditsearch.Unwritable, Daemon: "noded"}}
 }
 
 // runSearch calls search in a goroutine of its own, and returns its reply. Only one search runs at a time.

@@ -65,5 +65,6 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.ProbePath, d.serveProbe)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRootKeys, d.serveLocalRootKeys)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalView, d.serveView)
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalAuditComplete, d.serveAuditComplete)
 	return mux
 }

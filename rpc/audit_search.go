@@ -44,19 +44,57 @@ type AuditAccessRequest struct {
 	Day time.Time `json:"day"` // the first instant of a day in UTC
 }
 
+// resultHead and accessHead are the first lines of the replies.
+type (
+	resultHead struct {
+		auditsearch.Result
+		MoreGaps []auditsearch.Gap `json:"more_gaps,omitempty"` // see splitGaps
+	}
+	accessHead struct {
+		auditsearch.Access
+		MoreGaps []auditsearch.Gap `json:"more_gaps,omitempty"`
+	}
+)
+
+// splitGaps separates the gaps that a master of release 0.10.0 must not get. It takes a kind that it does not know for
+// an unreadable file, and so would fail a search because of a gap that is only advisory.
+func splitGaps(all []auditsearch.Gap) (gaps, more []auditsearch.Gap) {
+	for _, g := range all {
+		switch g.Kind {
+		case auditsearch.UncleanStop, auditsearch.LinesCut, auditsearch.LoginsUnseen, auditsearch.LoginsLeftOut, auditsearch.UnknownKeys:
+			more = append(more, g)
+		default:
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps, more
+}
+
+// LocalAuditComplete is the path on noded's socket at which a POST makes both daemons write all that they have for their
+// audit logs. The request is empty, and the reply is an AuditCompleteReply.
+const LocalAuditComplete = "/local/v1/audit/complete"
+
+// AuditCompleteReply says what the logs still lack.
+type AuditCompleteReply struct {
+	Gaps []auditsearch.Gap `json:"gaps,omitempty"`
+}
+
 // EncodeAuditResult returns the reply to MethodAuditSearch.
 func EncodeAuditResult(r auditsearch.Result) ([]byte, error) {
 	events := r.Events
 	r.Events = nil
-	return joinReplyLines(r, events)
+	head := resultHead{Result: r}
+	head.Gaps, head.MoreGaps = splitGaps(r.Gaps)
+	return joinReplyLines(head, events)
 }
 
 // DecodeAuditResult decodes an untrusted reply to MethodAuditSearch. The events are slices of text, and
 // are not checked.
 func DecodeAuditResult(text []byte) (auditsearch.Result, error) {
-	r, events, err := splitReplyLines[auditsearch.Result](text)
-	r.Events = events
-	return r, err
+	head, events, err := splitReplyLines[resultHead](text)
+	head.Events = events
+	head.Gaps = append(head.Gaps, head.MoreGaps...)
+	return head.Result, err
 }
 
 // EncodeAuditAccess returns the reply to MethodAuditAccess.
@@ -70,16 +108,20 @@ func EncodeAuditAccess(a auditsearch.Access) ([]byte, error) {
 	}
 
 	a.Holders = nil
-	return joinReplyLines(a, holders)
+	head := accessHead{Access: a}
+	head.Gaps, head.MoreGaps = splitGaps(a.Gaps)
+	return joinReplyLines(head, holders)
 }
 
 // DecodeAuditAccess decodes an untrusted reply to MethodAuditAccess. It does not check the values.
 func DecodeAuditAccess(text []byte) (auditsearch.Access, error) {
-	a, holders, err := splitReplyLines[auditsearch.Access](text)
+	head, holders, err := splitReplyLines[accessHead](text)
 	if err != nil {
-		return a, err
+		return auditsearch.Access{}, err
 	}
 
+	a := head.Access
+	a.Gaps = append(a.Gaps, head.MoreGaps...)
 	a.Holders = make([]auditsearch.Holder, len(holders))
 	for i, line := range holders {
 		if len(line) > smallBody || json.Unmarshal(line, &a.Holders[i]) != nil {
@@ -94,7 +136,7 @@ func errAuditReply() error {
 }
 
 // joinReplyLines returns head as JSON and then the items, each followed by a newline.
-func joinReplyLines[T auditsearch.Result | auditsearch.Access](head T, items []json.RawMessage) ([]byte, error) {
+func joinReplyLines[T resultHead | accessHead](head T, items []json.RawMessage) ([]byte, error) {
 	first, err := json.Marshal(head)
 	if err != nil {
 		return nil, err
@@ -109,7 +151,7 @@ func joinReplyLines[T auditsearch.Result | auditsearch.Access](head T, items []j
 
 // splitReplyLines is the inverse of joinReplyLines. It limits the size of the first line and the number
 // of items, because a short JSON value can take many times its size in memory.
-func splitReplyLines[T auditsearch.Result | auditsearch.Access](text []byte) (head T, items []json.RawMessage, err error) {
+func splitReplyLines[T resultHead | accessHead](text []byte) (head T, items []json.RawMessage, err error) {
 	first, rest, _ := bytes.Cut(text, []byte("\n"))
 	fits := len(first) <= smallBody && bytes.Count(rest, []byte("\n")) <= auditsearch.MaxLimit
 	if !fits || !bytes.HasSuffix(text, []byte("\n")) || json.Unmarshal(first, &head) != nil {

@@ -36,6 +36,23 @@ func TestLargestAuditResultFitsItsReply(t *testing.T) {
 	}
 }
 
+// A master of release 0.10.0 reads only "gaps", and exits with 3 for a kind that it does not know.
+func TestAdvisoryGapsOfNewKindsAreKeptApart(t *testing.T) {
+	gaps := []auditsearch.Gap{{Kind: auditsearch.Unwritable, Daemon: "noded"}, {Kind: auditsearch.LoginsUnseen, Daemon: "noded"}}
+	text, err := EncodeAuditResult(auditsearch.Result{Gaps: gaps})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var old auditsearch.Result
+	if err := json.Unmarshal(text, &old); err != nil || !slices.Equal(old.Gaps, gaps[:1]) {
+		t.Errorf("the previous release reads %+v (%v), want only the gap that is not advisory", old.Gaps, err)
+	}
+	if got, err := DecodeAuditResult(text); err != nil || !slices.Equal(got.Gaps, gaps) {
+		t.Errorf("got %+v and %v, want both gaps", got.Gaps, err)
+	}
+}
+
 func TestAuditAccessReply(t *testing.T) {
 	want := auditsearch.Access{
 		Node:    "node1",

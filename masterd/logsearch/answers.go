@@ -16,10 +16,11 @@ import (
 	"rolekey/rpc"
 )
 
-// SearchEvents returns the newest events in the logs of the given nodes that match q, which must have passed
+// SearchEvents returns the newest events in the logs of the given nodes of st that match q, which must have passed
 // its Check method. A node that fails is named in a finding. No other search starts until ctx is done.
-func (s *Searcher) SearchEvents(ctx context.Context, via Nodes, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
-	merger := auditsearch.NewMerger(q)
+func (s *Searcher) SearchEvents(ctx context.Context, via Nodes, st *state.State, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
+	q = completeQuery(st, q)
+	merger := auditsearch.NewMerger(q, describeScope(st, nodes))
 	accept := func(n *state.Node, reply []byte) error {
 		result, err := rpc.DecodeAuditResult(reply)
 		if err == nil {
@@ -28,7 +29,7 @@ func (s *Searcher) SearchEvents(ctx context.Context, via Nodes, nodes []*state.N
 		return err
 	}
 
-	missing, err := s.askAll(ctx, &round{via: via, method: rpc.MethodAuditSearch, request: q, accept: accept}, nodes)
+	missing, err := s.askAll(ctx, &round{via: via, method: rpc.MethodAuditSearch, request: prepareRequest(st, q), accept: accept}, nodes)
 	if err != nil {
 		return wire.AuditEvents{}, err
 	}
@@ -42,7 +43,7 @@ const maxAccess = 4 << 20
 
 // ListAccess is like SearchEvents, but returns who could log in as root on the day that begins at the given
 // time. A node whose holders do not fit maxAccess any more is named in a finding.
-func (s *Searcher) ListAccess(ctx context.Context, via Nodes, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
+func (s *Searcher) ListAccess(ctx context.Context, via Nodes, st *state.State, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
 	list := []auditsearch.Access{}
 	var omitted []*state.Node
 	room := maxAccess
@@ -73,9 +74,7 @@ func (s *Searcher) ListAccess(ctx context.Context, via Nodes, nodes []*state.Nod
 	}
 
 	slices.SortFunc(list, func(a, b auditsearch.Access) int { return cmp.Compare(a.Node, b.Node) })
-	for _, access := range list {
-		findings = append(findings, auditsearch.DescribeGaps(access.Node, access.Gaps)...)
-	}
+	findings = append(findings, describeScope(st, nodes).DescribeAccess(list, day)...)
 	return wire.AuditAccess{Nodes: list, Findings: findings.GroupByCause()}, nil
 }
 
@@ -83,7 +82,7 @@ func (s *Searcher) ListAccess(ctx context.Context, via Nodes, nodes []*state.Nod
 func estimateSize(a auditsearch.Access) (size int) {
 	const overhead = 32 // for each string
 	for _, h := range a.Holders {
-		size += 2*overhead + len(h.Name)
+		size += 2*overhead + len(h.Name) + 3*overhead*len(h.Periods)
 		for _, key := range h.Keys {
 			size += overhead + len(key)
 		}

@@ -30,6 +30,7 @@ const event = `{"time":"2020-03-01T12:00:00Z","node":"other","daemon":"noded","a
 
 // lab is a cluster whose nodes are numbered from 0.
 type lab struct {
+	state   *state.State
 	nodes   []*state.Node
 	numbers map[cluster.NodeID]int
 	check   func(node int) error // nil means that all nodes pass
@@ -37,12 +38,13 @@ type lab struct {
 }
 
 func newLab(size int, reply func(ctx context.Context, node int) (io.Reader, error)) *lab {
-	l := &lab{numbers: map[cluster.NodeID]int{}, reply: reply}
+	l := &lab{state: state.New(), numbers: map[cluster.NodeID]int{}, reply: reply}
 	for i := range size {
 		n := &state.Node{}
 		n.UUID = cluster.NewUUID()
 		n.Name = cluster.Name(fmt.Sprintf("node%04d", i))
 		l.nodes = append(l.nodes, n)
+		l.state.Nodes[n.UUID] = n
 		l.numbers[n.UUID] = i
 	}
 	return l
@@ -65,7 +67,7 @@ func (l *lab) CallApart(ctx context.Context, node cluster.NodeID, _ rpc.Method, 
 
 func (l *lab) search(t *testing.T) wire.AuditEvents {
 	t.Helper()
-	got, err := New().SearchEvents(t.Context(), l, l.nodes, query)
+	got, err := New().SearchEvents(t.Context(), l, l.state, l.nodes, query)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,15 +192,15 @@ func TestNextSearchWaitsUntilTheAnswerIsSent(t *testing.T) {
 		s, l := New(), newLab(1, replyWithEvent)
 		request, sent := context.WithCancel(t.Context())
 		defer sent()
-		if _, err := s.SearchEvents(request, l, l.nodes, query); err != nil {
+		if _, err := s.SearchEvents(request, l, l.state, l.nodes, query); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, err := s.ListAccess(t.Context(), l, l.nodes, day); cluster.CodeOf(err) != cluster.CodeBusy {
+		if _, err := s.ListAccess(t.Context(), l, l.state, l.nodes, day); cluster.CodeOf(err) != cluster.CodeBusy {
 			t.Errorf("before the answer was sent: got %v, want busy", err)
 		}
 		sent()
-		if _, err := s.SearchEvents(t.Context(), l, l.nodes, query); err != nil {
+		if _, err := s.SearchEvents(t.Context(), l, l.state, l.nodes, query); err != nil {
 			t.Errorf("after the answer was sent: got %v, want no error", err)
 		}
 	})
@@ -213,7 +215,7 @@ func TestCanceledSearchEndsItsCallsAndFails(t *testing.T) {
 		return nil, call.Err()
 	})
 
-	if _, err := New().SearchEvents(ctx, l, l.nodes, query); !errors.Is(err, context.Canceled) {
+	if _, err := New().SearchEvents(ctx, l, l.state, l.nodes, query); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }
@@ -225,7 +227,7 @@ func TestAccessOfAllNodesIsLimited(t *testing.T) {
 	}
 	l := newLab(20, func(context.Context, int) (io.Reader, error) { return strings.NewReader(reply), nil })
 
-	got, err := New().ListAccess(t.Context(), l, l.nodes, day)
+	got, err := New().ListAccess(t.Context(), l, l.state, l.nodes, day)
 	if err != nil || len(got.Nodes) == 0 || len(got.Nodes)*len(reply) > maxAccess {
 		t.Fatalf("got %v and %d nodes of %d bytes, want up to %d bytes", err, len(got.Nodes), len(reply), maxAccess)
 	}

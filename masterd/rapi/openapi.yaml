@@ -1674,6 +1674,9 @@ components:
         daemon: {type: string, description: "noded or masterd"}
         time: {type: string, format: date-time}
         count: {type: integer, format: int64}
+        cause: {type: string, description: "why noded could not see logins, such as log-level"}
+        since: {type: string, format: date-time, description: "absent if the gap has no known start"}
+        until: {type: string, format: date-time, description: "absent if the gap has no known end"}
     ClusterModify:
       description: "ClusterModify is the body of a request to change the cluster's parameters: the part of Ganeti's OpClusterSetParams that there is here, and Rolekey's own. What is null stays."
       type: object

@@ -100,7 +100,7 @@ func TestAccessEqualsASimulation(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp(parent, "")
 		must(r, err)
-		log := Log{noded, filepath.Join(dir, "noded-audit.log")}
+		log := Log{Daemon: noded, Path: filepath.Join(dir, "noded-audit.log")}
 
 		const weeks = 8
 		files, allowed := map[string]string{}, map[string]bool{}
@@ -135,6 +135,60 @@ func TestAccessEqualsASimulation(t *testing.T) {
 	})
 }
 
+func TestPeriodsOfHolders(t *testing.T) {
+	key := audit.Values{"key": "u", "comment": "vendor"}
+	unmanaged := func(days float64, op, target string) string {
+		l := audit.Line{Time: at(days), Act: audit.UnmanagedKey, Op: op, Target: target, After: key}
+		if op == "removed" {
+			l.Before, l.After = key, nil
+		}
+		return format(l)
+	}
+
+	for name, test := range map[string]struct{ text, want string }{
+		"whole day":  {added(-1, "a"), "a -"},
+		"twice":      {added(0.25, "a") + changed(0.5, "a", nil) + added(0.75, "a"), "a 06-12 18-"},
+		"expiry":     {changed(-1, "a", audit.Values{"key1": "k", "until": "2027-01-01T09:00:00Z"}), "a -09"},
+		"new list":   {unmanaged(-1, "", "/f:1") + listed(0.25) + unmanaged(0.5, "", "/f:1"), "/f:1 -"},
+		"moved line": {unmanaged(0.25, "added", "/f:7") + unmanaged(0.5, "removed", "/f:3"), "/f:7 06-12"},
+		"other file": {unmanaged(0.25, "added", "/f:7") + unmanaged(0.5, "removed", "/g:7"), "/f:7 06-"},
+	} {
+		a, err := ListAccess(t.Context(), newLog(t, map[string]string{"": listed(-1) + test.text}), at(0))
+		must(t, err)
+
+		hour := func(t time.Time) string {
+			if t.IsZero() {
+				return ""
+			}
+			return t.Format("15")
+		}
+		var got []string
+		for _, h := range CleanAccess("node1", a).Holders {
+			got = append(got, h.Name)
+			for _, p := range h.Periods {
+				got = append(got, hour(p.Since)+"-"+hour(p.Until))
+			}
+		}
+		if strings.Join(got, " ") != test.want || len(a.Gaps) > 0 {
+			t.Errorf("%s: got %q and the gaps %v, want %q", name, got, a.Gaps, test.want)
+		}
+	}
+}
+
+func TestAccessOnTheDayOfTheJoin(t *testing.T) {
+	log := newLog(t, map[string]string{"": line(0.1, audit.DaemonStarted) + listed(0.5) + added(0.5, "a") + line(0.5, audit.ClusterJoin)})
+	for isReadded, want := range map[bool]int{false: 0, true: 1} {
+		a, err := ListAccess(t.Context(), log, at(0))
+		must(t, err)
+
+		answers := []Access{CleanAccess("node1", a)}
+		scope := Scope{Members: map[cluster.Name]Member{"node1": {Added: at(0.25), IsReadded: isReadded}}}
+		if findings := scope.DescribeAccess(answers, at(0)); len(findings) != want || len(answers[0].Gaps) != want {
+			t.Errorf("added again: %v: got %v and the gaps %v, want %d of each", isReadded, findings, answers[0].Gaps, want)
+		}
+	}
+}
+
 func TestKeysOfHolders(t *testing.T) {
 	log := newLog(t, map[string]string{"": listed(-1) +
 		format(audit.Line{Time: at(-1), Act: audit.UnmanagedKey, Target: "/a:1", After: audit.Values{"key": "u", "comment": "c"}}) +
@@ -144,14 +198,18 @@ func TestKeysOfHolders(t *testing.T) {
 	must(t, err)
 
 	const want = "[{person alice [b] map[from:f key1_options:y]} {node alice [m n] map[]} {key /a:1 [u] map[comment:c]}]"
-	if got := fmt.Sprint(a.Holders); got != want {
+	var rows []string
+	for _, h := range a.Holders {
+		rows = append(rows, fmt.Sprintf("{%s %s %s %s}", h.Kind, h.Name, h.Keys, h.Details))
+	}
+	if got := fmt.Sprint(rows); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
 func TestAccessIsBounded(t *testing.T) {
 	var text strings.Builder
-	sent := Access{Node: "other", Holders: []Holder{{Kind: "\x1b"}, {Kind: Person, Name: strings.Repeat("x", audit.MaxLine)}}}
+	sent := Access{Node: "other", Holders: []Holder{{Kind: "\x1b"}, {Kind: Person, Name: strings.Repeat("x", 2*audit.MaxLine)}}}
 	for i := range 200 {
 		name := fmt.Sprint(i, strings.Repeat("x", 5000))
 		text.WriteString(added(0.5, name))

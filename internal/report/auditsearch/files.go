@@ -15,14 +15,17 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"rolekey/cluster"
 )
 
 const (
 	maxFiles     = 4000 // the largest number of files of one log; enough for ten years of daily rotation
 	openAttempts = 100  // how often openFiles starts again because a rotation has renamed files
 
-	// maxDelay is the longest time between an event and the writing of its line. When noded starts, it logs
-	// the logins of up to one day.
+	// maxDelay is how much older than the start of the previous file an event can be. A daemon logs the logins or
+	// changes of its downtime late, but the log is not rotated while it gets no lines. Without a position in the
+	// journal, noded logs the logins of up to one day.
 	maxDelay = 25 * time.Hour
 )
 
@@ -39,6 +42,9 @@ var rotatedSuffix = sync.OnceValue(func() *regexp.Regexp {
 type Log struct {
 	Daemon string // "noded" or "masterd"
 	Path   string // the current file; the rotated files are in the same directory
+
+	// Node is the present name of the machine. If it is set, it replaces the names that the lines have.
+	Node cluster.Name
 }
 
 // file is the current file of a log, or a rotated one.

@@ -66,16 +66,16 @@ func TestEveryStepOfARotation(t *testing.T) {
 		must(t, step())
 		found, err := Search(t.Context(), []Log{log}, during(0, 30))
 		must(t, err)
-		if got := listTargets(t, found.Events); got != "a b c" || DescribeGaps("node1", found.Gaps).LeavesOpen() {
+		if got := listTargets(t, found.Events); got != "a b c" || strings.Contains(listGaps(found.Gaps), string(Unreadable)) {
 			t.Errorf("after step %d: got %q and the gaps %v, want a b c", i, got, found.Gaps)
 		}
 	}
 
-	s := &search{query: during(0, 30), found: newest{limit: 10}}
+	s := newSearch(during(0, 30))
 	for i := range opened {
 		must(t, r.readEvents(t.Context(), opened, i, s))
 	}
-	if events, _ := s.found.list(); listTargets(t, events) != "a b c" || len(s.gaps) > 0 {
+	if events := s.found.list(); listTargets(t, events) != "a b c" || len(s.gaps) > 0 {
 		t.Errorf("the files opened before the rotation have %q and the gaps %v, want a b c", listTargets(t, events), s.gaps)
 	}
 }
@@ -113,7 +113,7 @@ func TestTruncationDuringASearchIsReported(t *testing.T) {
 	defer closeFiles(files...)
 	must(t, os.Truncate(log.Path, 0))
 
-	s := &search{query: during(0, 30)}
+	s := newSearch(during(0, 30))
 	must(t, r.readEvents(t.Context(), files, 0, s))
 	if got := listGaps(s.gaps); got != " [unreadable 1]" {
 		t.Errorf("got the gaps %q, want an unreadable file", got)
@@ -156,7 +156,7 @@ func TestDamagedLines(t *testing.T) {
 
 	q := during(0, 30)
 	q.Person = "nobody"
-	checkSearch(t, log, q, gap)
+	checkSearch(t, log, q, "[unknown-keys 3] "+gap)
 
 	checkSearch(t, newLog(t, map[string]string{".1": login(0, "a") + whole[:30], "": strings.TrimSpace(login(2, "b"))}), during(0, 30), "a b [lines-damaged 1]")
 }

@@ -1,13 +1,11 @@
 package auditsearch
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/report/finding"
+	"rolekey/internal/report/audit"
 )
 
 // The daemons that have a log.
@@ -18,34 +16,109 @@ const (
 
 func isDaemon(name string) bool { return name == noded || name == masterd }
 
-// gapTexts has the text of the finding for each kind of gap.
-var gapTexts = map[GapKind]string{
-	StartsLate:     "the log starts later than the period",
-	LinesLost:      "lines were lost because the log could not be written",
-	LinesLeftOut:   "the rate limit kept refused calls out of the log",
-	LinesDamaged:   "damaged lines were skipped",
-	FilesMissing:   "files of the log are missing",
-	Unreadable:     "files of the log could not be read",
-	NoList:         "for a part of the day, the log has no complete list of keys",
-	OutsideCluster: "for a part of the day, the machine was in no cluster",
-	OtherSources:   "sshd had sources of keys that noded cannot read",
-	ClockSetBack:   "the clock was set back, so some of the access may belong to another day",
-	TooMany:        "the log names more keys than can be listed",
+// GapKind is a reason why a log does not show everything that happened in a period.
+type GapKind string
+
+// The kinds of gaps.
+const (
+	StartsLate     GapKind = "starts-late"     // the log's oldest line, at Gap.Time, is later than the start of the period
+	OutsideCluster GapKind = "outside-cluster" // the machine was in no cluster
+	UncleanStop    GapKind = "unclean-stop"    // the daemon ended without writing its last line
+	LinesLost      GapKind = "lines-lost"      // the daemon could not write Gap.Count lines
+	LinesLeftOut   GapKind = "lines-left-out"  // the rate limit kept Gap.Count refused calls out of the log
+	LinesDamaged   GapKind = "lines-damaged"   // Gap.Count lines are not valid events, and were skipped
+	LinesCut       GapKind = "lines-cut"       // Gap.Count changes were not logged whole
+	FilesMissing   GapKind = "files-missing"   // Gap.Count files are missing from the sequence of rotated files
+	Unreadable     GapKind = "unreadable"      // Gap.Count files of the log could not be read to their end
+	LoginsUnseen   GapKind = "logins-unseen"   // noded could not see logins, because of Gap.Cause
+	LoginsLeftOut  GapKind = "logins-left-out" // release 0.10.0 or an older one logged Gap.Count logins without their times
+	UnknownKeys    GapKind = "unknown-keys"    // Gap.Count logins have no known key, and so may be the person's
+
+	// The daemons report these kinds at the time of the search. A later search may not have them.
+	Unwritable    GapKind = "unwritable"     // lines wait in the daemon, because the log cannot be written
+	JournalUnread GapKind = "journal-unread" // noded has not read the journal to its end
+
+	// The remaining kinds occur only in an Access.
+	NoList       GapKind = "no-list"        // for a part of the day, the log has no complete list of keys
+	OtherSources GapKind = "other-sources"  // sshd had sources of keys that noded cannot read
+	ClockSetBack GapKind = "clock-set-back" // the machine's clock was set back, so the dates of changes are uncertain
+	TooMany      GapKind = "too-many"       // the log names more holders than an Access can have
+)
+
+// Gap describes what one log does not show. It has no free text, because it may come from a node that
+// is not trusted.
+type Gap struct {
+	Kind   GapKind           `json:"kind"`
+	Daemon string            `json:"daemon"` // the log's daemon: "noded" or "masterd"
+	Time   time.Time         `json:"time,omitzero"`
+	Count  int64             `json:"count,omitempty"`
+	Cause  audit.UnseenCause `json:"cause,omitempty"`
+
+	// Since and Until bound the gap, and belong to it. Each is zero if the gap has no known start or end.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
 }
 
-// gapList has at most one gap for each kind and daemon.
+// during returns g with the period between two times, in either order. A time that is not plausible, such as
+// endOfTime, leaves its side of the period open.
+func (g Gap) during(from, to time.Time) Gap {
+	g.Since, g.Until = cluster.PickEarlier(from, to).UTC(), cluster.PickLater(from, to).UTC()
+	if !isPlausible(g.Since) {
+		g.Since = time.Time{}
+	}
+	if !isPlausible(g.Until) {
+		g.Until = time.Time{}
+	}
+	return g
+}
+
+// end returns g.Until, or endOfTime if g has no end.
+func (g Gap) end() time.Time {
+	if g.Until.IsZero() {
+		return endOfTime
+	}
+	return g.Until
+}
+
+func (g Gap) touches(p period) bool { return p.touches(g.Since, g.end()) }
+
+// measureDistance returns the time between two gaps. It is zero or negative if they overlap.
+func (g Gap) measureDistance(h Gap) time.Duration {
+	return max(h.Since.Sub(g.end()), g.Since.Sub(h.end()))
+}
+
+// maxPeriods is the number of gaps with one reason that a gapList keeps apart.
+const maxPeriods = 8
+
+// gapList holds gaps. It merges those that have the same kind, daemon and cause if they overlap, or if there are
+// too many.
 type gapList []Gap
 
-// add adds g, or adds its count to the gap that has the same kind and daemon.
 func (l *gapList) add(g Gap) {
 	const maxCount = 1 << 52 // prevents an overflow, and is exact in every JSON parser
+	g.Count = min(max(g.Count, 0), maxCount)
 
-	i := slices.IndexFunc(*l, func(h Gap) bool { return h.Kind == g.Kind && h.Daemon == g.Daemon })
-	if i < 0 {
-		i = len(*l)
-		*l = append(*l, Gap{Kind: g.Kind, Daemon: g.Daemon, Time: g.Time})
+	nearest, alike := -1, 0
+	for i, h := range *l {
+		if h.Kind != g.Kind || h.Daemon != g.Daemon || h.Cause != g.Cause {
+			continue
+		}
+		alike++
+		if nearest < 0 || g.measureDistance(h) < g.measureDistance((*l)[nearest]) {
+			nearest = i
+		}
 	}
-	(*l)[i].Count = min((*l)[i].Count+min(max(g.Count, 0), maxCount), maxCount)
+
+	// These kinds count single lines, of which there may be many.
+	isTally := slices.Contains([]GapKind{LinesLeftOut, LinesCut, LoginsLeftOut, UnknownKeys}, g.Kind)
+	if nearest < 0 || (!isTally && alike < maxPeriods && g.measureDistance((*l)[nearest]) > 0) {
+		*l = append(*l, g)
+		return
+	}
+
+	h := &(*l)[nearest]
+	*h = h.during(cluster.PickEarlier(h.Since, g.Since), cluster.PickLater(h.end(), g.end()))
+	h.Count = min(h.Count+g.Count, maxCount)
 }
 
 // cleanGaps returns a bounded and valid form of the gaps that a node has sent. A gap that this release does
@@ -55,60 +128,17 @@ func cleanGaps(gaps []Gap) (clean gapList) {
 		if gapTexts[g.Kind] == "" || !isDaemon(g.Daemon) {
 			g = Gap{Kind: Unreadable, Daemon: noded}
 		}
+		if g.Kind != LoginsUnseen || unseenTexts[g.Cause] == "" {
+			g.Cause = ""
+		}
+
 		if g.Time = g.Time.UTC(); !isPlausible(g.Time) {
 			g.Time = time.Time{}
 		}
-		clean.add(g)
+		if g.Until.IsZero() { // release 0.10.0 sends only Time
+			g.Until = g.Time
+		}
+		clean.add(g.during(g.Since, g.end()))
 	}
 	return clean
-}
-
-// DescribeGaps returns one finding for each kind of gap in the logs of a node. Only the finding for
-// Unreadable is not advisory. Use finding.List.GroupByCause to combine the findings of several nodes.
-func DescribeGaps(node cluster.Name, gaps []Gap) (findings finding.List) {
-	var kinds []GapKind
-	details := map[GapKind][]string{}
-	for _, g := range cleanGaps(gaps) {
-		if !slices.Contains(kinds, g.Kind) {
-			kinds = append(kinds, g.Kind)
-		}
-
-		switch {
-		case !g.Time.IsZero():
-			details[g.Kind] = append(details[g.Kind], g.Daemon+" at "+formatTime(g.Time))
-		case g.Count > 0:
-			details[g.Kind] = append(details[g.Kind], fmt.Sprintf("%d of %s", g.Count, g.Daemon))
-		}
-	}
-
-	for _, kind := range kinds {
-		f := finding.Finding{
-			Code: finding.AuditGap, Severity: finding.Unknown, Advisory: true, Text: gapTexts[kind],
-			Subjects: finding.AboutNode(node, strings.Join(details[kind], ", ")),
-		}
-		switch kind {
-		case LinesLeftOut: // the log has a line that counts them
-			f.Severity = finding.OK
-		case Unreadable:
-			f.Code = finding.AuditUnreadable
-			f.Advisory = false
-			f.Remedies = []finding.Remedy{finding.GiveAdvice(
-				"look in /var/log/rolekey for files that are damaged, are not regular files, or are not compressed with gzip")}
-		}
-		findings = append(findings, f)
-	}
-	return findings
-}
-
-// describeLimit returns the finding for a result that has only the newest of the matching events.
-func describeLimit(shown, limit int) finding.Finding {
-	advice := "search a shorter period, or add a filter"
-	if shown == limit && limit < MaxLimit {
-		advice = fmt.Sprintf("raise --limit (at most %d), %s", MaxLimit, advice)
-	}
-	return finding.Finding{
-		Code: finding.AuditLimit, Severity: finding.Warning, Advisory: true,
-		Text:     fmt.Sprintf("older events match, too, but the answer is limited to the newest %d", shown),
-		Remedies: []finding.Remedy{finding.GiveAdvice(advice)},
-	}
 }

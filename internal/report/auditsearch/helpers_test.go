@@ -3,15 +3,19 @@ package auditsearch
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/finding"
 	_ "rolekey/tests/harness/seeded"
 )
 
@@ -51,6 +55,9 @@ func login(days float64, target string) string {
 	return format(audit.Line{Time: at(days), Act: audit.SSHLogin, Target: target})
 }
 
+// line returns a line that has only a time and an act.
+func line(days float64, act audit.Act) string { return format(audit.Line{Time: at(days), Act: act}) }
+
 func compress(text string) []byte {
 	var b bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
@@ -73,7 +80,7 @@ func writeFiles(t failer, log Log, files map[string]string) {
 
 func newLog(t *testing.T, files map[string]string) Log {
 	t.Helper()
-	log := Log{noded, filepath.Join(t.TempDir(), "noded-audit.log")}
+	log := Log{Daemon: noded, Path: filepath.Join(t.TempDir(), "noded-audit.log")}
 	writeFiles(t, log, files)
 	return log
 }
@@ -104,4 +111,27 @@ func checkSearch(t *testing.T, log Log, q Query, want string) {
 	if got := strings.TrimSpace(listTargets(t, r.Events) + listGaps(r.Gaps)); got != want {
 		t.Errorf("from %s to %s: got %q, want %q", formatTime(q.Since), formatTime(q.Until), got, want)
 	}
+}
+
+// searchAll searches the logs of several nodes as the master does. It skips files whatever their size.
+func searchAll(t failer, q Query, scope Scope, nodes map[cluster.Name][]Log) ([]json.RawMessage, finding.List) {
+	t.Helper()
+	m := NewMerger(q, scope)
+	for node, logs := range nodes {
+		r, err := searchLogs(context.Background(), logs, q, 0)
+		must(t, err)
+		m.Add(node, r)
+	}
+	return m.Finish()
+}
+
+// formatDays formats a period as days after the start of the year 2027.
+func formatDays(since, until time.Time) string {
+	days := func(t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return fmt.Sprint(int(math.Round(t.Sub(at(0)).Hours() / 24)))
+	}
+	return days(since) + ".." + days(until)
 }

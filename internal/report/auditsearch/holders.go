@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
@@ -49,10 +48,19 @@ func readHolder(l *audit.Line) (h Holder, canLogIn bool) {
 	return h, !isRemoved && denied[0] != "all"
 }
 
-// hasExpired reports whether the holder's access had ended at the time t.
-func (h Holder) hasExpired(t time.Time) bool {
-	until, err := time.Parse(time.RFC3339, h.Details["until"])
-	return err == nil && !until.After(t)
+// identifyHolder returns a text that is the same for all lines about the holder that l describes. An unmanaged key
+// keeps its identity when its line moves within its file.
+func identifyHolder(l *audit.Line) string {
+	if l.Act != audit.UnmanagedKey {
+		return string(holderKinds[l.Act]) + " " + l.Target
+	}
+
+	values := l.After
+	if l.Op == "removed" {
+		values = l.Before
+	}
+	file := strings.TrimRight(l.Target, "0123456789")
+	return Holder{Kind: UnmanagedKey, Name: file, Details: values}.encode()
 }
 
 func (h Holder) encode() string {
@@ -81,6 +89,37 @@ func (s *holderSet) put(key string, h Holder) bool {
 	}
 	s.byKey[key] = h
 	s.size += size
+	return true
+}
+
+// Limits of the periods of one holder.
+const (
+	maxAccessPeriods = 16
+	periodSize       = 128 // more than the bytes that a period adds to a holder's JSON
+)
+
+// putPeriod adds p to the periods of h, and adds h if the set lacks it. A period that overlaps the previous one, or
+// for which there is no room, extends that one. putPeriod returns false if h does not fit.
+func (s *holderSet) putPeriod(h Holder, p AccessPeriod) bool {
+	key := h.encode()
+	_, isKnown := s.byKey[key]
+	if !isKnown && (s.size+len(key)+periodSize > MaxAccessBytes || !s.put(key, h)) {
+		return false
+	}
+
+	h = s.byKey[key]
+	last := len(h.Periods) - 1
+	isApart := last >= 0 && !h.Periods[last].Until.IsZero() && p.Since.After(h.Periods[last].Until)
+	if last < 0 || (isApart && len(h.Periods) < maxAccessPeriods && s.size+periodSize <= MaxAccessBytes) {
+		h.Periods = append(h.Periods, p)
+		s.size += periodSize
+	} else {
+		joined := Gap{Since: h.Periods[last].Since, Until: h.Periods[last].Until}
+		joined = joined.during(cluster.PickEarlier(joined.Since, p.Since), cluster.PickLater(joined.end(), Gap{Until: p.Until}.end()))
+		h.Periods[last] = AccessPeriod{joined.Since, joined.Until}
+	}
+
+	s.byKey[key] = h
 	return true
 }
 
@@ -113,7 +152,11 @@ func CleanAccess(node cluster.Name, a Access) Access {
 			h.Keys = []string{}
 		}
 
-		if key := h.encode(); !slices.Contains(holderOrder, h.Kind) || len(key) > audit.MaxLine {
+		if len(h.Periods) > maxAccessPeriods || slices.ContainsFunc(h.Periods, isImplausible) {
+			h.Periods = nil
+		}
+
+		if key := h.encode(); !slices.Contains(holderOrder, h.Kind) || len(key) > audit.MaxLine+maxAccessPeriods*periodSize {
 			gaps.add(Gap{Kind: LinesDamaged, Daemon: noded, Count: 1})
 		} else if !holders.put(key, h) {
 			gaps.add(Gap{Kind: TooMany, Daemon: noded})
@@ -121,4 +164,8 @@ func CleanAccess(node cluster.Name, a Access) Access {
 		}
 	}
 	return Access{Node: node, Holders: holders.list(), Gaps: gaps}
+}
+
+func isImplausible(p AccessPeriod) bool {
+	return (!p.Since.IsZero() && !isPlausible(p.Since)) || (!p.Until.IsZero() && !isPlausible(p.Until))
 }

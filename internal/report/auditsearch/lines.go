@@ -125,13 +125,24 @@ func peekLine(text []byte) (t time.Time, act []byte, ok bool) {
 	return t, rest[:end], isComplete && bytes.IndexByte(text, 0) < 0
 }
 
+// place is the position of an event in its log.
+type place struct {
+	file     int       // the index of the file
+	isFirst  bool      // the event is the first of the file
+	previous time.Time // the time of the event before it, or else the earliest time that the file can have
+}
+
 // visitor receives the contents of a file from readEvents.
 type visitor interface {
-	// wants reports whether a line must be decoded and passed to addEvent.
+	// wants reports whether a line must be decoded and passed to addEvent. It is not called for a line whose layout
+	// peekLine does not know; such a line is always passed.
 	wants(t time.Time, act, text []byte) bool
 
-	// addEvent receives an event. previous is the time of the line before it.
-	addEvent(l *audit.Line, previous time.Time)
+	addEvent(l *audit.Line, at place)
+
+	// endFile receives the index of a file after its last event, and the time of that event. The time is zero if the
+	// file has no event.
+	endFile(file int, last time.Time)
 
 	// addGap receives lines or files that could not be read, and that were written between from and to.
 	addGap(kind GapKind, count int64, from, to time.Time)
@@ -142,6 +153,7 @@ type visitor interface {
 func (r *reader) readEvents(ctx context.Context, files []*file, i int, v visitor) error {
 	f := files[i]
 	previous := f.span.since
+	isFirst := true
 	var damaged int64
 	var damagedAfter time.Time
 
@@ -164,13 +176,20 @@ func (r *reader) readEvents(ctx context.Context, files []*file, i int, v visitor
 			damaged = 0
 		}
 		if l != nil {
-			v.addEvent(l, previous)
+			v.addEvent(l, place{i, isFirst, previous})
 		}
 		previous = t
+		isFirst = false
 		return true
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+
+	if isFirst {
+		v.endFile(i, time.Time{})
+	} else {
+		v.endFile(i, previous)
 	}
 
 	end := findNextStart(files[i+1:], previous)

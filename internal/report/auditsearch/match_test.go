@@ -1,9 +1,12 @@
 package auditsearch
 
 import (
+	"cmp"
 	"strings"
 	"testing"
+	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 )
 
@@ -50,7 +53,7 @@ func TestLinesOfAPerson(t *testing.T) {
 				q.Person = person
 				r, err := Search(t.Context(), []Log{log}, q)
 				must(t, err)
-				if got, want := len(r.Events) == 1, isHers && person == "alice"; got != want {
+				if got, want := len(r.Events) == 1, isHers && strings.EqualFold(person, "alice"); got != want {
 					t.Errorf("%s matches %s: got %v, want %v", person, format(l), got, want)
 				}
 			}
@@ -84,9 +87,65 @@ func TestSideEffectsOfARequest(t *testing.T) {
 
 	r, err := Search(t.Context(), []Log{log}, q)
 	must(t, err)
-	m := NewMerger(q)
+	m := NewMerger(q, Scope{})
 	m.Add("node1", r)
 	if events, _ := m.Finish(); listTargets(t, events) != "disabled" {
 		t.Errorf("the merger kept %q, want the side effect", listTargets(t, events))
+	}
+}
+
+func TestLinesAboutANode(t *testing.T) {
+	id := cluster.NewUUID()
+	for isAbout, lines := range map[bool][]audit.Line{
+		true: {
+			{Node: "node4.example", Act: audit.SSHLogin},
+			{Act: audit.ChangeCommitted, Op: "node-change", Target: "node4.example"},
+			{Act: audit.ChangeCommitted, Op: "set-voters", Before: audit.Values{"voters": "a"}, After: audit.Values{"voters": "a,node4.example"}},
+			{Act: audit.JoinTokenUsed, Target: "node4.example"},
+			{Act: audit.JobSubmitted, Op: "NODE_SET_PARAMS(node4.example)"},
+			{Act: audit.SSHLogin, Actor: "node node4.example"},
+			{Act: audit.RAPICalled, Target: "/2/nodes/node4/role"},
+			{Act: audit.RPCRefused, Outcome: audit.Refused, PeerNode: id.String()},
+		},
+		false: {
+			{Node: "node4.example", Act: audit.ChangeCommitted, Op: "admin", Target: "bob"},
+			{Node: "node4.example", Act: audit.NodeAccess, Target: "node1.example"},
+			{Node: "node40.example", Act: audit.SSHLogin},
+			{Act: audit.ChangeCommitted, Op: "node-change", Target: "xnode4.example"},
+			{Act: audit.MapAccepted, Before: audit.Values{"master": "node4.example"}, After: audit.Values{"master": "node4.example"}},
+			{Act: audit.RPCServed, PeerNode: id.String()},
+		},
+	} {
+		for _, l := range lines {
+			l.Time = at(0)
+			log := newLog(t, map[string]string{"": format(l)})
+			log.Node = cmp.Or(cluster.Name(l.Node), "node1.example")
+
+			for _, about := range []string{"node4.example", "NODE4"} {
+				q := during(0, 1)
+				q.About, q.AboutID = about, id
+				if events, _ := searchAll(t, q, Scope{}, map[cluster.Name][]Log{log.Node: {log}}); (len(events) == 1) != isAbout {
+					t.Errorf("about %s: got %d events for %+v, want a match: %v", about, len(events), l, isAbout)
+				}
+			}
+		}
+	}
+}
+
+func TestCountMatchesAllOfItsPeriod(t *testing.T) {
+	first, last := at(1).Add(-20*time.Second), at(1).Add(20*time.Second)
+	count := audit.Line{Time: last, Act: audit.SSHLogin, Count: 9, After: audit.Values{"key": "k", "first": audit.FormatTime(first)}}
+	log := newLog(t, map[string]string{"": line(-1, audit.MapFresh) + format(count)})
+
+	for q, want := range map[*Query]int{
+		{Since: at(0), Until: at(1)}:       1,
+		{Since: at(1), Until: at(2)}:       1,
+		{Since: at(0), Until: first}:       0,
+		{Since: last.Add(1), Until: at(2)}: 0,
+	} {
+		q.Limit = 1
+		if events, findings := searchAll(t, *q, Scope{}, map[cluster.Name][]Log{"node1": {log}}); len(events) != want || len(findings) > 0 {
+			t.Errorf("from %s to %s: got %s and %v, want %d events", q.Since, q.Until, events, findings, want)
+		}
 	}
 }

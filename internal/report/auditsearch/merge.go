@@ -1,10 +1,12 @@
 package auditsearch
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
@@ -14,36 +16,54 @@ import (
 // memory is bounded by the query's limit and MaxBytes. Its methods may be called concurrently.
 type Merger struct {
 	query Query
+	scope Scope
 
-	mu    sync.Mutex
-	found newest
-	isCut bool // a node has reported that its result was cut
-	gaps  map[cluster.Name][]Gap
+	mu      sync.Mutex
+	found   newest
+	gaps    map[cluster.Name][]Gap
+	changes changeRanges
+
+	// isCut is true if a node has dropped events. cutAt is the time before which nodes have dropped other events than
+	// refused calls, or zero.
+	isCut bool
+	cutAt time.Time
 }
 
 // NewMerger returns a Merger for q, which must have passed Query.Check.
-func NewMerger(q Query) *Merger {
-	return &Merger{query: q, found: newest{limit: q.Limit}, gaps: map[cluster.Name][]Gap{}}
+func NewMerger(q Query, scope Scope) *Merger {
+	found := newest{limit: q.Limit, preferred: string(scope.Master)}
+	return &Merger{query: q, scope: scope, found: found, gaps: map[cluster.Name][]Gap{}}
 }
 
-// Add merges the result of one node, and keeps no reference to it.
-// Each event gets that node's name, whatever name it had. An event that
-// is invalid or exceeds the limit is counted as damaged. An event that does not match the query is dropped.
+// Add merges the result of one node, and keeps no reference to it. The node may have been given a wider query.
+// Each event gets that node's name, whatever name it had. An event that is invalid or exceeds MaxLimit is counted as
+// damaged. An event that does not match the query is dropped.
 func (m *Merger) Add(node cluster.Name, r Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	events := r.Events[max(0, len(r.Events)-m.query.Limit):]
+	events := r.Events[max(0, len(r.Events)-MaxLimit):]
 	damaged := int64(len(r.Events) - len(events))
-	for i, text := range events {
+	var oldest time.Time
+	var index uint64
+	var number int64
+	for _, text := range events {
 		l, ok := decodeLine(text)
 		if !ok || !isDaemon(l.Daemon) {
 			damaged++
 			continue
 		}
+		oldest = cmp.Or(oldest, l.Time)
+
+		// The events of a change are numbered from its first, so that all its copies have the same order.
+		number++
+		if l.Index != index && l.Index != 0 {
+			number = 0
+		}
+		index = l.Index
 
 		l.Node = string(node)
-		if m.query.mayMatch(l) && !m.found.add(l, l.Node, int64(i)) {
+		if m.query.mayMatch(l) && !m.found.add(l, l.Node, number) {
 			damaged++
 		}
 	}
@@ -53,23 +73,44 @@ func (m *Merger) Add(node cluster.Name, r Result) {
 		gaps.add(Gap{Kind: LinesDamaged, Daemon: noded, Count: damaged})
 	}
 	m.gaps[node] = gaps
+
+	for _, c := range cleanRanges(r.Changes, node, m.scope.Master) {
+		m.changes.add(c)
+	}
 	m.isCut = m.isCut || r.Cut
+	if r.Cut && !r.OnlyRefusalsCut {
+		m.cutAt = cluster.PickLater(m.cutAt, cmp.Or(oldest, m.query.Since))
+	}
 }
 
-// Finish returns the newest events of all nodes, with the oldest first. The findings name the gaps in the
-// nodes' logs, and a limit that was reached.
+// Finish returns the events of all nodes that fit the limit, with the oldest first. The findings name all that the
+// answer lacks, except the nodes that have not been passed to Add.
 func (m *Merger) Finish() ([]json.RawMessage, finding.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	findings := finding.List{}
+	events := m.found.list()
+	findings := m.scope.describeRemoved(m.query.period())
 	for _, node := range slices.Sorted(maps.Keys(m.gaps)) {
-		findings = append(findings, DescribeGaps(node, m.gaps[node])...)
+		for _, g := range m.scope.clipGaps(node, m.gaps[node], m.query.period()) {
+			if m.query.isAffectedBy(g) {
+				findings = append(findings, describeGap(node, g))
+			}
+		}
 	}
 
-	events, cut := m.found.list()
-	if cut || m.isCut {
-		findings = append(findings, describeLimit(len(events), m.query.Limit))
+	// A node does not read the files before the point at which its result was cut.
+	if m.query.selectsAny(changeActs...) {
+		read := period{cluster.PickLater(m.query.Since, m.cutAt), m.query.Until}
+		findings = append(findings, m.scope.describeMissingChanges(m.changes, read)...)
 	}
-	return events, findings.GroupByCause()
+
+	if dropped := m.found.dropped; dropped != nil || m.isCut {
+		onlyRefusals := m.cutAt.IsZero() && (dropped == nil || dropped.isRefusal)
+		findings = append(findings, describeLimit(len(events), m.query.Limit, onlyRefusals))
+	}
+	if m.query.Person != "" && len(events) == 0 && m.scope.lacksPerson(m.query.Person) {
+		findings = append(findings, describeUnknownPerson(m.query.Person))
+	}
+	return events, append(finding.List{}, findings.GroupByCause()...)
 }

@@ -34,7 +34,7 @@ func TestMergerKeepsTheNewestInAnyOrder(t *testing.T) {
 		}
 		slices.Sort(want)
 
-		m := NewMerger(q)
+		m := NewMerger(q, Scope{})
 		for _, node := range rapid.Permutation(nodes).Draw(t, "order") {
 			m.Add(node, results[node])
 			for _, text := range results[node].Events {
@@ -73,7 +73,7 @@ func TestMergerDistrustsANode(t *testing.T) {
 		r.Events = append(r.Events, json.RawMessage(text))
 	}
 
-	m := NewMerger(q)
+	m := NewMerger(q, Scope{})
 	m.Add("node2", r)
 	events, findings := m.Finish()
 
@@ -84,25 +84,58 @@ func TestMergerDistrustsANode(t *testing.T) {
 
 	var got []string
 	for _, f := range findings {
-		got = append(got, fmt.Sprint(f.Code, " ", f.Advisory, f.Subjects))
+		got = append(got, fmt.Sprint(f.Code, " ", f.Advisory, " ", f.ListDetails()))
 	}
 	want := []string{
-		"audit-unreadable false [{node node2 }]", "audit-limit true []",
-		"audit-gap true [{node node2 4503599627370496 of noded}]", "audit-gap true [{node node2 4 of noded}]",
+		"audit-unreadable false [noded]", "audit-limit true []",
+		"audit-gap true [4503599627370496 of noded]", "audit-gap true [4 of noded]",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestYoungClusterHasOneFinding(t *testing.T) {
-	m := NewMerger(during(0, 2))
-	for _, node := range []cluster.Name{"a", "b"} {
-		m.Add(node, Result{Gaps: []Gap{{Kind: StartsLate, Daemon: noded, Time: at(1)}, {Kind: StartsLate, Daemon: masterd, Time: at(1)}}})
+func TestCopiesOfAChangeAreShownOnce(t *testing.T) {
+	change := func(target string) json.RawMessage {
+		return json.RawMessage(format(audit.Line{Time: at(0), Act: audit.ChangeCommitted, Target: target, Epoch: 1, Index: 7}))
 	}
-	events, findings := m.Finish()
-	if events == nil || len(findings) != 1 || findings.LeavesOpen() || findings.FindWorst() != finding.Unknown {
-		t.Errorf("got %v and %v, want an empty list and one advisory finding", events, findings)
+	results := map[cluster.Name]Result{
+		"a":      {Events: []json.RawMessage{change("z"), change("y")}},
+		"b":      {Events: []json.RawMessage{change("z"), change("forged")}},
+		"master": {Events: []json.RawMessage{change("z")}},
+	}
+
+	rapid.Check(t, func(t *rapid.T) {
+		m := NewMerger(during(0, 1), Scope{Master: "master"})
+		for _, node := range rapid.Permutation([]cluster.Name{"a", "b", "master"}).Draw(t, "order") {
+			m.Add(node, results[node])
+		}
+
+		var got []string
+		events, _ := m.Finish()
+		for _, text := range events {
+			l, _ := decodeLine(text)
+			got = append(got, l.Node+" "+l.Target)
+		}
+		if want := []string{"master z", "a y", "b forged"}; !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestLimitDropsRefusalsFirst(t *testing.T) {
+	refused := func(days float64, target string) string {
+		return format(audit.Line{Time: at(days), Act: audit.RPCRefused, Outcome: audit.Refused, Target: target})
+	}
+	log := newLog(t, map[string]string{".1": login(0, "a") + refused(1, "r1"), "": login(2, "b") + refused(3, "r2") + refused(4, "r3")})
+
+	for limit, want := range map[int]string{1: "b: older events", 2: "a b: older refused", 3: "a b r3: older refused"} {
+		q := during(0, 9)
+		q.Limit = limit
+		events, findings := searchAll(t, q, Scope{}, map[cluster.Name][]Log{"node1": {log}})
+		if got := listTargets(t, events) + ": " + findings[0].Text; len(findings) != 1 || !strings.HasPrefix(got, want) {
+			t.Errorf("limit %d: got %q and %d findings, want %q", limit, got, len(findings), want)
+		}
 	}
 }
 
@@ -112,7 +145,7 @@ func FuzzMerger(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		peekLine(text)
 
-		m := NewMerger(during(0, 1))
+		m := NewMerger(during(0, 1), Scope{})
 		m.Add("node2", Result{Events: []json.RawMessage{text}})
 		events, _ := m.Finish()
 		for _, e := range events {

@@ -27,8 +27,12 @@ type Query struct {
 	Person    string      `json:"person,omitempty"`
 	Acts      []audit.Act `json:"acts,omitempty"`
 	RequestID string      `json:"request_id,omitempty"`
-	About     string      `json:"about,omitempty"` // a node's full or short name; the node need not exist any more
-	Limit     int         `json:"limit"` // if more events match, the result has the newest ones
+	Limit     int         `json:"limit"` // if more events match, refused calls and then the oldest events are dropped
+
+	// About is the full or short name of a node that the events concern. The node need not exist any more.
+	// AboutID is its UUID, if that is known.
+	About   string         `json:"about,omitempty"`
+	AboutID cluster.NodeID `json:"about_id,omitzero"`
 }
 
 // Check returns an error with the code bad_format if q is not a valid query. It accepts an act that this
@@ -47,6 +51,8 @@ func (q Query) Check() error {
 		return refuse("%d kinds of events: want at most %d", len(q.Acts), maxActs)
 	case q.Person != "" && !isWord(q.Person):
 		return refuse("person %.80q: want a name of letters, digits and . _ @ + -", q.Person)
+	case q.About != "" && !isHostName(q.About):
+		return refuse("about %.80q: want the name of a node", q.About)
 	case q.RequestID != "" && !isWord(q.RequestID):
 		return refuse("request %.80q: want the request_id of an event", q.RequestID)
 	}
@@ -63,6 +69,19 @@ func isWord(s string) bool {
 	return s != "" && len(s) <= 128 && strings.Trim(s, letters) == ""
 }
 
+// isHostName reports whether s has the length and the characters of a host name.
+func isHostName(s string) bool {
+	return s != "" && len(s) <= 253 && !strings.ContainsFunc(s, separatesHostNames)
+}
+
+func separatesHostNames(r rune) bool {
+	isLetter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+	isDigit := '0' <= r && r <= '9'
+	return !isLetter && !isDigit && r != '.' && r != '-' && r != '_'
+}
+
+func (q Query) period() period { return period{q.Since, q.Until} }
+
 func isPlausible(t time.Time) bool { return t.Unix() >= 0 && t.UTC().Year() <= 9999 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
@@ -72,39 +91,15 @@ type Result struct {
 	// Events holds the log's own JSON objects, sorted by time, with the oldest first.
 	Events []json.RawMessage `json:"events"`
 
-	// Cut is true if older events match, too, but did not fit Query.Limit or MaxBytes.
-	Cut bool `json:"cut,omitempty"`
+	// Cut is true if further events match, but did not fit Query.Limit or MaxBytes. OnlyRefusalsCut is true if all
+	// of those are refused calls.
+	Cut             bool `json:"cut,omitempty"`
+	OnlyRefusalsCut bool `json:"only_refusals_cut,omitempty"`
 
 	Gaps []Gap `json:"gaps,omitempty"`
-}
 
-// GapKind is a reason why a log does not show everything that happened in a period.
-type GapKind string
-
-// The kinds of gaps.
-const (
-	StartsLate   GapKind = "starts-late"    // the log's oldest line, at Gap.Time, is later than the start of the period
-	LinesLost    GapKind = "lines-lost"     // the daemon could not write Gap.Count lines
-	LinesLeftOut GapKind = "lines-left-out" // the rate limit kept Gap.Count refused calls out of the log
-	FilesMissing GapKind = "files-missing"  // Gap.Count files are missing from the sequence of rotated files
-	LinesDamaged GapKind = "lines-damaged"  // Gap.Count lines are not valid events, and were skipped
-	Unreadable   GapKind = "unreadable"     // Gap.Count files of the log could not be read to their end
-
-	// The remaining kinds occur only in an Access.
-	NoList         GapKind = "no-list"         // for a part of the day, the log has no complete list of keys
-	OutsideCluster GapKind = "outside-cluster" // for a part of the day, the machine was in no cluster
-	OtherSources   GapKind = "other-sources"   // sshd had sources of keys that noded cannot read
-	ClockSetBack   GapKind = "clock-set-back"  // the machine's clock was set back, so the dates of changes are uncertain
-	TooMany        GapKind = "too-many"        // the log names more holders than an Access can have
-)
-
-// Gap describes what one log does not show. It has no free text, because it may come from a node that
-// is not trusted.
-type Gap struct {
-	Kind   GapKind   `json:"kind"`
-	Daemon string    `json:"daemon"` // the log's daemon: "noded" or "masterd"
-	Time   time.Time `json:"time,omitzero"`
-	Count  int64     `json:"count,omitempty"`
+	// Changes lists the ranges of raft entries whose events masterd's log has, whether or not they match the query.
+	Changes []ChangeRange `json:"changes,omitempty"`
 }
 
 // HolderKind says who or what could log in.

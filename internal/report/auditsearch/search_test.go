@@ -22,7 +22,7 @@ func TestSearchEqualsReadingEverything(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp(parent, "")
 		must(r, err)
-		log := Log{noded, filepath.Join(dir, "noded-audit.log")}
+		log := Log{Daemon: noded, Path: filepath.Join(dir, "noded-audit.log")}
 
 		weeks := rapid.IntRange(1, 9).Draw(r, "weeks")
 		setAt, step := rapid.IntRange(0, 7*weeks).Draw(r, "set at"), rapid.IntRange(-40, 40).Draw(r, "step")
@@ -125,9 +125,12 @@ func TestGapsOfThePeriod(t *testing.T) {
 func TestLogOfMasterd(t *testing.T) {
 	log := newLog(t, nil)
 	log.Daemon = masterd
-	checkSearch(t, log, during(0, 1), "")
-	writeFiles(t, log, map[string]string{"": ""})
-	checkSearch(t, log, during(0, 1), "")
+	for isCandidate, want := range map[bool]int{false: 0, true: 1} {
+		scope := Scope{Members: map[cluster.Name]Member{"node1": {IsCandidate: isCandidate}}}
+		if _, findings := searchAll(t, during(0, 1), scope, map[cluster.Name][]Log{"node1": {log}}); len(findings) != want {
+			t.Errorf("no log, candidate: %v: got %v, want %d findings", isCandidate, findings, want)
+		}
+	}
 
 	writeFiles(t, log, map[string]string{"": login(0, "claims to be noded's")})
 	r, err := Search(t.Context(), []Log{log}, during(0, 1))

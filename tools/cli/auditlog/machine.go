@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,7 +16,9 @@ import (
 	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
 	"rolekey/tools/cli/core"
+	"rolekey/tools/client"
 	"rolekey/tools/console"
 )
 
@@ -24,6 +27,7 @@ import (
 type machine struct {
 	name           cluster.Name
 	noded, masterd auditsearch.Log
+	client         *client.Client
 	notice         finding.Finding // says that the answer has only this machine's logs, and why
 }
 
@@ -43,9 +47,29 @@ func describeMachine(ctx context.Context, a *core.App, code cluster.Code) (m mac
 	status, _ := a.Client.FetchNodeStatus(ctx) // on error, the status has no names
 	host, _ := os.Hostname()
 	m.name = cmp.Or(status.Name, cluster.Name(host))
+	m.noded.Node, m.masterd.Node = m.name, m.name
 	m.notice = explainLocalAnswer(code, status.Master)
+	m.client = a.Client
 	return m, true
 }
+
+// completeLogs has the daemons write the events that wait in them, and returns gaps for those that are still missing.
+// If noded does not answer, only the journal has the latest logins.
+func (m machine) completeLogs(ctx context.Context) []auditsearch.Gap {
+	ctx, cancel := slack.WithTimeout(ctx, completeTimeout)
+	defer cancel()
+	noded := m.client.NewNodedClient()
+	defer noded.Close()
+
+	var reply rpc.AuditCompleteReply
+	if err := noded.Do(ctx, http.MethodPost, rpc.LocalAuditComplete, struct{}{}, &reply); err != nil {
+		return []auditsearch.Gap{{Kind: auditsearch.JournalUnread, Daemon: "noded"}}
+	}
+	return reply.Gaps
+}
+
+// completeTimeout is longer than the time that a working noded takes to give up on its logs.
+const completeTimeout = 35 * time.Second
 
 // explainLocalAnswer returns the finding for an answer from this machine's logs. code is that of the
 // failed request. master is the master according to noded, or empty.
@@ -81,12 +105,14 @@ func (m machine) isSelectedBy(nodes []string) bool {
 
 // searchEvents answers q from this machine's logs.
 func (m machine) searchEvents(ctx context.Context, q auditsearch.Query) (wire.AuditEvents, error) {
+	waiting := m.completeLogs(ctx)
 	result, err := auditsearch.Search(ctx, []auditsearch.Log{m.noded, m.masterd}, q)
 	if err != nil {
 		return wire.AuditEvents{}, err
 	}
 
-	merger := auditsearch.NewMerger(q)
+	result.Gaps = append(result.Gaps, waiting...)
+	merger := auditsearch.NewMerger(q, auditsearch.Scope{})
 	merger.Add(m.name, result)
 	events, findings := merger.Finish()
 	return wire.AuditEvents{Events: events, Findings: append(finding.List{m.notice}, findings...)}, nil
@@ -97,12 +123,16 @@ func (m machine) listAccess(ctx context.Context, day, now time.Time) (wire.Audit
 	if day.After(now) {
 		return wire.AuditAccess{}, console.UsageErrorf("--on %s: the day has not begun in UTC", day.Format(time.DateOnly))
 	}
+
+	isUnrelated := func(g auditsearch.Gap) bool { return g.Kind != auditsearch.Unwritable || g.Daemon != m.noded.Daemon }
+	waiting := slices.DeleteFunc(m.completeLogs(ctx), isUnrelated)
 	access, err := auditsearch.ListAccess(ctx, m.noded, day)
 	if err != nil {
 		return wire.AuditAccess{}, err
 	}
 
-	access = auditsearch.CleanAccess(m.name, access)
-	findings := append(finding.List{m.notice}, auditsearch.DescribeGaps(m.name, access.Gaps)...)
-	return wire.AuditAccess{Nodes: []auditsearch.Access{access}, Findings: findings}, nil
+	access.Gaps = append(access.Gaps, waiting...)
+	answers := []auditsearch.Access{auditsearch.CleanAccess(m.name, access)}
+	findings := auditsearch.Scope{}.DescribeAccess(answers, day).GroupByCause()
+	return wire.AuditAccess{Nodes: answers, Findings: append(finding.List{m.notice}, findings...)}, nil
 }
