@@ -128,6 +128,9 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKe
 		return reply, err
 	}
 
+	if id != nil {
+		d.keepKeyLogins(id.Cluster)
+	}
 	return reply, d.entry.Erase()
 }
 

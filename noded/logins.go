@@ -3,11 +3,15 @@ package noded
 import (
 	"context"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/keylogins"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshd"
 	"rolekey/noded/system"
@@ -17,9 +21,37 @@ import (
 
 // The files in the node directory in which noded records SSH logins.
 const (
-	loginsFile    = "logins.json"     // the open connections
-	keyLoginsFile = "key-logins.json" // the logins that the master has not examined yet
+	loginsFile     = "logins.json"           // the open connections
+	positionFile   = "journal-position.json" // how far the journal has been read
+	loginQueueFile = "key-logins.jsonl"      // the logins that the master has not examined yet
+	keyLoginsFile  = "key-logins.json"       // a copy of loginQueueFile for release 0.10.0
 )
+
+// keptLoginsFile holds the unexamined logins after "noded leave". It is in the state directory, because a leave
+// deletes the node directory.
+const keptLoginsFile = "unexamined-logins.json"
+
+// configureKeyLogins returns the files of the queue of logins for the master of the given cluster.
+func (m *machine) configureKeyLogins(id cluster.UUID) keylogins.Config {
+	return keylogins.Config{
+		File:         m.file(loginQueueFile),
+		RollbackFile: m.file(keyLoginsFile),
+		KeptFile:     filepath.Join(m.cfg.Paths.StateDir(), keptLoginsFile),
+		Cluster:      id,
+	}
+}
+
+// keepKeyLogins saves the logins that the master of the given cluster has not examined, for a later join. A failure
+// does not stop the leave, which may be the remedy for a full disk.
+func (m *machine) keepKeyLogins(id cluster.UUID) {
+	cfg := m.configureKeyLogins(id)
+	cfg.Boot = system.ReadBootID()
+	cfg.Log = m.log
+	cfg.Now = system.ReadMonotonic
+	if err := keylogins.Keep(cfg); err != nil {
+		m.log.Error("the logins that the master has not examined are lost", zap.Error(err))
+	}
+}
 
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
@@ -31,8 +63,9 @@ func (m *member) newSessions() *logins.Sessions {
 		Audit:       m.audit,
 		Record:      m.file(loginsFile),
 		FindOwner:   m.findOwner,
-		KeyLogins:   m.file(keyLoginsFile),
-		Origin:      func() time.Time { return m.keeper.Lease().Origin() },
+		KeyLogins:   m.configureKeyLogins(m.id.Cluster),
+		Position:    m.file(positionFile),
+		AuditFile:   m.cfg.Paths.NodedAudit(),
 		Allowed:     m.listAllowedKeys,
 		Unseen:      m.configureUnseen(),
 		Admits: func(ctx context.Context) logins.Access {
@@ -42,6 +75,7 @@ func (m *member) newSessions() *logins.Sessions {
 		},
 	}
 
+	cfg.KeyLogins.Origin = func() time.Time { return m.keeper.Lease().Origin() }
 	if m.cfg.Paths.Root != "" {
 		cfg.Local = m.cfg.Addresses // other nodes share this machine, so watch only this node's addresses
 	}

@@ -84,6 +84,7 @@ func JudgeLogins(s *state.State, n *state.Node, f FetchedLogins) (j Judged, isCo
 		}
 
 		b.wasForbidden[client{l.Key, l.From}] = v == forbidden
+		b.wasKeyForbidden[l.Key] = v == forbidden
 		j.Position = l.Position
 	}
 
@@ -93,7 +94,7 @@ func JudgeLogins(s *state.State, n *state.Node, f FetchedLogins) (j Judged, isCo
 // maxBootID is the largest length of a boot ID that the master accepts from a node.
 const maxBootID = 64
 
-// client identifies the logins that KeyLogin.Omitted counts together.
+// client identifies the logins that get the same verdict at the same time.
 type client struct {
 	key  string
 	from netip.Addr
@@ -108,7 +109,8 @@ type loginBatch struct {
 
 	losses map[string][]*state.RevokedKey // cache of listLossesOfHolders, by fingerprint
 
-	wasForbidden map[client]bool // whether the client's previous login was a use
+	wasForbidden    map[client]bool // whether the client's previous login was a use
+	wasKeyForbidden map[string]bool // whether the previous login with the key was a use, from any address
 
 	// dismissedUpTo has, for each holder, the index of the newest login that a dismissal names.
 	dismissedUpTo map[remaining.Holder]int
@@ -121,12 +123,13 @@ func newLoginBatch(s *state.State, node cluster.NodeID, f FetchedLogins, logins 
 	}
 
 	b := &loginBatch{
-		Input:         Input{State: s, Revocations: s.ListRevocations()},
-		node:          node,
-		fetched:       f,
-		losses:        map[string][]*state.RevokedKey{},
-		wasForbidden:  map[client]bool{},
-		dismissedUpTo: map[remaining.Holder]int{},
+		Input:           Input{State: s, Revocations: s.ListRevocations()},
+		node:            node,
+		fetched:         f,
+		losses:          map[string][]*state.RevokedKey{},
+		wasForbidden:    map[client]bool{},
+		wasKeyForbidden: map[string]bool{},
+		dismissedUpTo:   map[remaining.Holder]int{},
 	}
 	b.revocations = b.listRevocationsOn(node, keys)
 
@@ -203,8 +206,14 @@ func (b *loginBatch) describeUse(l rpc.KeyLogin, holder remaining.Holder, at tim
 	u.First = candmap.Stamp(at)
 	u.Last = u.First
 
+	// The omitted logins count if they lie between two uses. A new address has no previous login of its own.
+	followsUse, isKnown := b.wasForbidden[client{l.Key, l.From}]
+	if !isKnown {
+		followsUse = b.wasKeyForbidden[l.Key]
+	}
+
 	u.Count = 1
-	if b.wasForbidden[client{l.Key, l.From}] {
+	if followsUse {
 		u.Count += int64(l.Omitted)
 	}
 	if l.From.IsValid() {

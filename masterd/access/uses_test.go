@@ -148,6 +148,11 @@ func TestWhichLoginsCountAsUses(t *testing.T) {
 			m.logIn(time.Minute, bob)
 			m.logIn(time.Minute, bob, func(l *rpc.KeyLogin) { l.Omitted = 999 })
 		}},
+		{"a flood from changing addresses", "bob 1001", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob)
+			m.logIn(time.Minute, bob, func(l *rpc.KeyLogin) { l.Omitted, l.From = 999, l.From.Next() })
+		}},
 		{"a flood that began before the removal", "bob 1", func(m *loginWorld) {
 			m.logIn(0, bob)
 			m.take("bob")

@@ -3,16 +3,22 @@ package keylogins
 import (
 	"context"
 	"encoding/json"
-	"net/netip"
+	"errors"
+	"os"
+	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/report/remaining"
 	"rolekey/internal/task"
-	"rolekey/rpc"
 )
+
+// Config.File has one JSON object on each line: a header, the whole state, and then the changes. So a login costs
+// one short line. The file is written anew at the first and the last save of a run, after an error, and when the
+// changes have become long. Config.RollbackFile is written only on these occasions.
 
 const (
 	fileFormat = 1
@@ -20,53 +26,29 @@ const (
 	savePause  = time.Second      // the shortest time between two writes of the file
 	retryPause = 25 * time.Second // the delay after a failed write
 
-	// journalDelay is the longest time that the journal is assumed to need for delivering an entry.
-	journalDelay = time.Minute
+	maxAppended = 1 << 20 // the size in bytes of the changes from which the file is written anew
 )
 
-// document is the JSON structure of the queue's file. The logins outlast a reboot. The other fields are
-// valid only during the boot with the ID Boot.
-type document struct {
-	Format   int            `json:"format"`
-	Boot     string         `json:"boot"`
-	Read     progress       `json:"read"`
-	Origin   time.Time      `json:"origin,omitzero"` // see Config.Origin
-	Enforced []enforcement  `json:"enforced,omitempty"`
-	Logins   []rpc.KeyLogin `json:"logins,omitempty"`
+// header is the first line of Config.File.
+type header struct {
+	Format int `json:"format"`
+
+	// Exports has the digests of Config.RollbackFile before and after it was written together with this file. If
+	// it has any other content, release 0.10.0 has run since.
+	Exports []cluster.Digest `json:"exports"`
 }
 
-// Open returns the queue that an earlier run of noded has stored. If there is none, the queue ignores
-// the journal's entries from before the time start. The caller must start Run.
-func Open(cfg Config, start time.Duration) *Queue {
-	var stored document
-	found, err := atomicfile.ReadFormat(cfg.File, fileFormat, &stored)
-	if err != nil {
-		// Keep a login without a key in place of the lost ones, so that the master reports them as not
-		// checked.
-		cfg.Log.Error("cannot read the logins that the master has not examined yet", zap.Error(err))
-		stored = document{Logins: []rpc.KeyLogin{{Position: remaining.Position{Boot: cfg.Boot, At: start}, Time: time.Now().UTC()}}}
-	}
-
-	if stored.Boot != cfg.Boot {
-		stored = document{Format: fileFormat, Boot: cfg.Boot, Logins: stored.Logins}
-	}
-	if !found || err != nil {
-		stored.Read.At = start
-	}
-
-	return &Queue{
-		cfg:      cfg,
-		started:  cfg.Now(),
-		origin:   stored.Origin,
-		modified: make(chan struct{}, 1),
-		data:     stored,
-		open:     map[netip.AddrPort]time.Duration{},
-		clients:  map[remaining.Position]netip.AddrPort{},
-	}
+// diskState describes what the queue's files hold. Its lock is taken before Queue.mu.
+type diskState struct {
+	mu       sync.Mutex
+	stored   *state // nil if Config.File must be written anew
+	appended int
+	export   cluster.Digest // the digest of Config.RollbackFile
+	hasKept  bool           // true if Config.KeptFile must be removed once the queue is stored
 }
 
-// Run stores the queue whenever its logins have changed, and once more when ctx is done. No other method
-// waits for the disk.
+// Run stores the queue whenever its logins have changed, and once more when ctx is done. Only Run and Flush wait
+// for the disk.
 func (q *Queue) Run(ctx context.Context) error {
 	for isFailing := false; ; {
 		select {
@@ -75,7 +57,7 @@ func (q *Queue) Run(ctx context.Context) error {
 		}
 
 		isLast := ctx.Err() != nil
-		err := q.save()
+		err := q.save(isLast)
 		if err != nil && !isFailing {
 			q.cfg.Log.Warn("cannot store the logins that the master has not examined yet", zap.Error(err))
 		}
@@ -92,25 +74,81 @@ func (q *Queue) Run(ctx context.Context) error {
 	}
 }
 
-func (q *Queue) save() error {
-	text, err := q.encode()
-	if err != nil || q.cfg.File == "" {
-		return err
+// Flush returns once the logins that were added before the call are on the disk.
+func (q *Queue) Flush() error { return q.save(false) }
+
+func (q *Queue) save(isLast bool) (err error) {
+	d := &q.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	next, isDirty := q.takeState()
+	switch {
+	case q.cfg.File == "":
+	case isLast || d.stored == nil || d.appended > maxAppended:
+		err = q.rewriteFiles(next)
+	case !isDirty:
+		return nil
+	default:
+		err = q.appendChange(d.stored.findChange(next))
 	}
-	return atomicfile.Write(q.cfg.File, text, atomicfile.Durable(0o600))
+
+	d.stored = nil
+	if err == nil {
+		d.stored = &next
+	}
+	return err
 }
 
-func (q *Queue) encode() ([]byte, error) {
+// takeState returns a copy of the state, and whether it has changed in a way that must be stored.
+func (q *Queue) takeState() (s state, isDirty bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	q.updateOrigin()
-	data := q.data
+	isDirty = q.isDirty
+	q.isDirty = false
+	return q.data.clone(), isDirty
+}
 
-	// If nobody has logged in for a long time, spare the next run of noded from reading the journal of
-	// that whole time.
-	if recent := q.cfg.Now() - journalDelay; !q.isBehind() && data.Read.At < recent {
-		data.Read = progress{At: recent, Time: time.Now().Add(-journalDelay).UTC()}
+func (q *Queue) appendChange(c change) error {
+	line, err := json.Marshal(c)
+	if err != nil {
+		return err
 	}
-	return json.Marshal(data)
+
+	f, err := os.OpenFile(q.cfg.File, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	n, err := f.Write(append(line, '\n'))
+	q.disk.appended += n
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func (q *Queue) rewriteFiles(s state) error {
+	d := &q.disk
+	export, exportErr := json.Marshal(exportState(s, q.cfg))
+	head, headErr := json.Marshal(header{Format: fileFormat, Exports: []cluster.Digest{d.export, cluster.DigestOf(export)}})
+	whole, err := json.Marshal(s)
+	if err = errors.Join(exportErr, headErr, err); err != nil {
+		return err
+	}
+
+	newline := []byte("\n")
+	if err := atomicfile.Write(q.cfg.File, slices.Concat(head, newline, whole, newline), atomicfile.Durable(0o600)); err != nil {
+		return err
+	}
+	d.appended = 0
+
+	if err := atomicfile.Write(q.cfg.RollbackFile, export, atomicfile.Durable(0o600)); err != nil {
+		return err
+	}
+	d.export = cluster.DigestOf(export)
+
+	if d.hasKept {
+		err = atomicfile.Remove(q.cfg.KeptFile)
+		d.hasKept = err != nil
+	}
+	return err
 }

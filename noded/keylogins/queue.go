@@ -18,6 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/task"
+	"rolekey/noded/loginreader/seen"
 	"rolekey/noded/system"
 	"rolekey/rpc"
 )
@@ -34,13 +35,20 @@ const (
 	// maxOriginLag is how far Config.Origin may move back because of an old map. If it moves further, the
 	// voters' clocks have been set back.
 	maxOriginLag = 10 * time.Minute
+
+	// minOriginStep is the smallest change of Config.Origin that is worth a write of its own.
+	minOriginStep = 100 * time.Millisecond
 )
 
 // Config holds the dependencies of a Queue.
 type Config struct {
-	File string // path of the file that stores the queue; if empty, nothing is stored
-	Boot string // the machine's boot ID
-	Log  *zap.Logger
+	// File is the path of the file that stores the queue. If it is empty, nothing is stored. RollbackFile is the path
+	// of a copy for release 0.10.0. KeptFile is the path of the file that Keep writes.
+	File, RollbackFile, KeptFile string
+
+	Cluster cluster.UUID
+	Boot    string // the machine's boot ID
+	Log     *zap.Logger
 
 	Now func() time.Duration // reads the monotonic clock
 
@@ -57,13 +65,15 @@ type Queue struct {
 	modified chan struct{} // wakes Run
 	progress task.Bell     // rings when isBehind may have changed
 
-	mu   sync.Mutex
-	data document
+	isContinued bool      // see IsContinued
+	readTime    time.Time // the wall-clock time up to which release 0.10.0 had read this boot's journal, or zero
 
-	// end is the time of the newest login that the journal had when noded began to follow it. It is
-	// valid if isEndKnown is set.
-	end        time.Duration
-	isEndKnown bool
+	disk diskState
+
+	mu       sync.Mutex
+	data     state
+	isDirty  bool // true if data has a change that the next save must store
+	isBehind bool // see SetBehind
 
 	// open has the client endpoints of the connections that a revocation has found open, and the time at
 	// which it first found each.
@@ -73,26 +83,27 @@ type Queue struct {
 	clients map[remaining.Position]netip.AddrPort
 }
 
-// enforcement records since when the node has enforced a map.
-type enforcement struct {
-	Version cluster.Version `json:"version"`
-	At      time.Duration   `json:"at_ns"`
-}
-
-// Add takes one entry of the journal. Entries must come in order, and those that the queue has seen
-// already are ignored. isRoot says whether the login was to the managed account.
-func (q *Queue) Add(e system.Login, isRoot bool) {
-	defer q.progress.Ring()
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	at, isNew := q.data.Read.advance(e)
-	if !isNew || !isRoot || e.Key == "" {
+// Add takes a login to the managed account, from any boot and in any order. It ignores a login that it has seen
+// already, and one that used no public key. A login with an unknown public key is queued without a key, so that
+// the master reports it as not checked.
+func (q *Queue) Add(e system.Login) {
+	if e.Method != "publickey" {
 		return
 	}
 
-	l := rpc.KeyLogin{Position: remaining.Position{Boot: q.cfg.Boot, At: at}, Key: e.Key, From: e.From.Addr(), Time: e.Time.UTC()}
-	for _, m := range q.data.Enforced {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	boot := q.data.openBoot(e.Boot)
+	isLate := e.Monotonic < boot.Seen.FindEnd()
+	if !boot.Seen.Add(seen.ID{At: e.Monotonic, PID: e.PID}) {
+		return
+	}
+
+	// The journal counts in microseconds, so nanoseconds can tell apart entries with the same time.
+	at := e.Monotonic + time.Duration(len(boot.Seen.ListAt(e.Monotonic)))
+	l := rpc.KeyLogin{Position: remaining.Position{Boot: e.Boot, At: at}, Key: e.Key, From: e.From.Addr(), Time: e.Time.UTC()}
+	for _, m := range boot.Enforced {
 		if m.At <= at {
 			l.Enforced = m.Version
 		}
@@ -101,7 +112,9 @@ func (q *Queue) Add(e system.Login, isRoot bool) {
 	// For a login from before noded's start, use only what was known before the login. The master
 	// compares the result with the login's age, and so notices if the machine was paused in between.
 	origin := q.origin
-	if at >= q.started {
+	if e.Boot != q.cfg.Boot {
+		origin = boot.Origin
+	} else if at >= q.started {
 		origin = q.updateOrigin()
 		q.clients[l.Position] = e.From
 	}
@@ -109,8 +122,14 @@ func (q *Queue) Add(e system.Login, isRoot bool) {
 		l.Estimate = origin.Add(at).UTC()
 	}
 
-	q.data.Logins = limitLogins(append(q.data.Logins, l))
+	q.data.Logins = limitLogins(append(q.data.Logins, entry{l, isLate}))
 	q.updateOverlaps()
+	q.noteChange()
+}
+
+// noteChange has Run store the queue soon. The caller must hold q.mu.
+func (q *Queue) noteChange() {
+	q.isDirty = true
 	task.Poke(q.modified)
 }
 
@@ -119,12 +138,14 @@ func (q *Queue) Add(e system.Login, isRoot bool) {
 // The first map that noded receives after its start may be old, which makes Config.Origin too early until
 // the next beacon. So a slightly later origin from before the start is kept.
 func (q *Queue) updateOrigin() time.Time {
+	boot := q.data.openBoot(q.cfg.Boot)
 	origin := q.cfg.Origin()
-	lag := q.data.Origin.Sub(origin)
+	lag := boot.Origin.Sub(origin)
 	if !origin.IsZero() && (lag <= 0 || lag > maxOriginLag) {
-		q.data.Origin = origin
+		boot.Origin = origin
+		q.isDirty = q.isDirty || lag.Abs() >= minOriginStep
 	}
-	return q.data.Origin
+	return boot.Origin
 }
 
 // NoteEnforced records that sshd accepts only the keys of the map with the given version, and that the
@@ -136,14 +157,21 @@ func (q *Queue) NoteEnforced(version cluster.Version) {
 		return
 	}
 
-	list := append(q.data.Enforced, enforcement{version, q.cfg.Now()})
-	q.data.Enforced = list[max(0, len(list)-maxEnforcements):]
+	boot := q.data.openBoot(q.cfg.Boot)
+	list := append(boot.Enforced, enforcement{version, q.cfg.Now()})
+	boot.Enforced = list[max(0, len(list)-maxEnforcements):]
+	q.isDirty = true
 	q.updateOverlaps()
+
+	// Without a stored origin, the master could not date this boot's logins after a crash and a reboot.
+	if boot.Origin.IsZero() {
+		q.noteChange()
+	}
 }
 
 func (q *Queue) findEnforced() cluster.Version {
-	if n := len(q.data.Enforced); n > 0 {
-		return q.data.Enforced[n-1].Version
+	if list := q.data.openBoot(q.cfg.Boot).Enforced; len(list) > 0 {
+		return list[len(list)-1].Version
 	}
 	return cluster.Version{}
 }
@@ -166,6 +194,7 @@ func (q *Queue) NoteOpen(clients []netip.AddrPort) {
 
 // updateOverlaps sets the field Overlap of the logins that a map has followed. The caller must hold q.mu.
 func (q *Queue) updateOverlaps() {
+	enforced := q.data.openBoot(q.cfg.Boot).Enforced
 	waiting := map[remaining.Position]netip.AddrPort{}
 	for i := range q.data.Logins {
 		l := &q.data.Logins[i]
@@ -175,7 +204,7 @@ func (q *Queue) updateOverlaps() {
 		}
 
 		found, wasOpen := q.open[from]
-		next := slices.IndexFunc(q.data.Enforced, func(m enforcement) bool { return m.At > l.At })
+		next := slices.IndexFunc(enforced, func(m enforcement) bool { return m.At > l.At })
 		switch {
 		case wasOpen && found <= l.At && l.At-found <= openLifetime:
 			// sshd may have checked the key before the revocation, and logged the login after it.
@@ -184,45 +213,12 @@ func (q *Queue) updateOverlaps() {
 		case wasOpen && found > l.At:
 			l.Overlap = &rpc.Overlap{Delay: found - l.At, WasOpen: true}
 		case next >= 0:
-			l.Overlap = &rpc.Overlap{Delay: q.data.Enforced[next].At - l.At}
+			l.Overlap = &rpc.Overlap{Delay: enforced[next].At - l.At}
 		default:
 			waiting[l.Position] = from
 			continue
 		}
-		task.Poke(q.modified)
+		q.noteChange()
 	}
 	q.clients = waiting
-}
-
-// limitLogins removes one login if list has more than rpc.MaxKeyLogins. It shortens the longest series
-// of logins with the same key and address, and keeps the first and the last of that series. So a flood
-// of logins cannot hide another key, and stays counted.
-func limitLogins(list []rpc.KeyLogin) []rpc.KeyLogin {
-	if len(list) <= rpc.MaxKeyLogins {
-		return list
-	}
-
-	type client struct {
-		key  string
-		from netip.Addr
-	}
-	series := map[client][]int{}
-	var longest []int
-	for i, l := range list {
-		c := client{l.Key, l.From}
-		series[c] = append(series[c], i)
-		if len(series[c]) > len(longest) {
-			longest = series[c]
-		}
-	}
-
-	if len(longest) < 3 {
-		// No series can be shortened. Replace the two oldest logins by one without a key.
-		list[1].Key = ""
-		return slices.Delete(list, 0, 1)
-	}
-
-	dropped, next := longest[1], longest[2]
-	list[next].Omitted += 1 + list[dropped].Omitted
-	return slices.Delete(list, dropped, dropped+1)
 }

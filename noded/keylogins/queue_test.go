@@ -28,6 +28,7 @@ type node struct {
 	file, boot string
 	now        time.Duration
 	origin     time.Time
+	cluster    cluster.UUID
 	pid        int
 }
 
@@ -38,13 +39,20 @@ func newNode(file string) *node {
 }
 
 func (n *node) start() {
-	n.Queue = Open(Config{
-		File:   n.file,
-		Boot:   n.boot,
-		Log:    zap.NewNop(),
-		Now:    func() time.Duration { return n.now },
-		Origin: func() time.Time { return n.origin },
-	}, n.now)
+	n.Queue = Open(n.configure(), n.now)
+}
+
+func (n *node) configure() Config {
+	return Config{
+		File:         n.file,
+		RollbackFile: n.file + ".old",
+		KeptFile:     n.file + ".kept",
+		Cluster:      n.cluster,
+		Boot:         n.boot,
+		Log:          zap.NewNop(),
+		Now:          func() time.Duration { return n.now },
+		Origin:       func() time.Time { return n.origin },
+	}
 }
 
 // stop ends noded in order.
@@ -59,7 +67,7 @@ func (n *node) makeEntry(key string) system.Login {
 	n.now += time.Second
 	n.pid++
 	from := netip.AddrPortFrom(netip.MustParseAddr("192.0.2.77"), uint16(n.pid))
-	return system.Login{PID: n.pid, Monotonic: n.now, Time: booted.Add(n.now), From: from, Key: key}
+	return system.Login{PID: n.pid, Monotonic: n.now, Time: booted.Add(n.now), From: from, Method: "publickey", Key: key, Boot: n.boot}
 }
 
 func (n *node) list() []rpc.KeyLogin { return n.ListAfter(remaining.Position{}).Logins }
@@ -74,22 +82,22 @@ func (n *node) listKeys() (keys string) {
 func makeVersion(v uint64) cluster.Version { return cluster.Version{Epoch: 1, Version: v} }
 
 func TestEachLoginIsKeptOnceUntilItIsAcknowledged(t *testing.T) {
-	n := newNode(filepath.Join(t.TempDir(), "key-logins.json"))
+	n := newNode(filepath.Join(t.TempDir(), "key-logins.jsonl"))
 	a, b := n.makeEntry("a"), n.makeEntry("b")
 	c := b
 	c.Key = "c"
 	c.PID = 99
 
-	n.Add(system.Login{PID: 98, Monotonic: time.Minute, Key: "before the first start"}, true)
+	n.Add(system.Login{Boot: n.boot, Method: "publickey", PID: 98, Monotonic: time.Minute, Key: "before the first start"})
 	for _, e := range []system.Login{a, b, a, b} {
-		n.Add(e, true)
+		n.Add(e)
 	}
 	n.stop()
 	n.start()
-	for _, e := range []system.Login{a, b, c, n.makeEntry("")} {
-		n.Add(e, true)
+	for _, e := range []system.Login{a, b, c} {
+		n.Add(e)
 	}
-	n.Add(n.makeEntry("another account"), false)
+	n.Add(system.Login{Boot: n.boot, Method: "password", Monotonic: n.now + time.Second})
 	if got := n.listKeys(); got != "abc" {
 		t.Fatalf("got the keys %q after a restart, want abc", got)
 	}
@@ -98,7 +106,7 @@ func TestEachLoginIsKeptOnceUntilItIsAcknowledged(t *testing.T) {
 	n.boot = "second"
 	n.now = time.Minute
 	n.start()
-	n.Add(system.Login{PID: 1, Monotonic: time.Second, Key: "d"}, true)
+	n.Add(system.Login{Boot: n.boot, Method: "publickey", PID: 1, Monotonic: time.Second, Key: "d"})
 	all := n.list()
 	for i, want := range []string{"bcd", "cd", "d", ""} {
 		n.ListAfter(all[i].Position)
@@ -109,7 +117,7 @@ func TestEachLoginIsKeptOnceUntilItIsAcknowledged(t *testing.T) {
 }
 
 func TestLoginWhileNodedWasStopped(t *testing.T) {
-	n := newNode(filepath.Join(t.TempDir(), "key-logins.json"))
+	n := newNode(filepath.Join(t.TempDir(), "key-logins.jsonl"))
 	n.NoteEnforced(makeVersion(7))
 	n.stop()
 	e := n.makeEntry("a")
@@ -119,12 +127,11 @@ func TestLoginWhileNodedWasStopped(t *testing.T) {
 	n.origin = booted.Add(24 * time.Hour)
 	n.start()
 	n.NoteEnforced(makeVersion(8))
-	n.ExpectEnd(e.Monotonic)
 	if !n.ListAfter(remaining.Position{}).IsBehind || !n.HasNews() {
 		t.Error("the queue claims to be complete before it has read the journal")
 	}
 
-	go n.Add(e, true)
+	go func() { n.Add(e); n.SetBehind(false) }()
 	n.AwaitJournal(t.Context())
 	l := n.list()[0]
 	if l.Enforced != makeVersion(7) || l.Overlap != nil || l.Estimate.Sub(e.Time).Abs() > time.Millisecond {
@@ -134,20 +141,20 @@ func TestLoginWhileNodedWasStopped(t *testing.T) {
 	if n.ListAfter(l.Position); n.HasNews() {
 		t.Error("an empty and complete queue has news")
 	}
-	if n.NoteInterruption(); !n.HasNews() {
+	if n.SetBehind(true); !n.HasNews() {
 		t.Error("the queue claims to be complete although journalctl has ended")
 	}
 }
 
 func TestOldMapAfterARestartKeepsTheEstimate(t *testing.T) {
 	for back, want := range map[time.Duration]time.Duration{7 * time.Second: 0, time.Hour: time.Hour} {
-		n := newNode(filepath.Join(t.TempDir(), "key-logins.json"))
+		n := newNode(filepath.Join(t.TempDir(), "key-logins.jsonl"))
 		n.stop()
 		n.origin = booted.Add(-back)
 		n.start()
 
 		e := n.makeEntry("a")
-		n.Add(e, true)
+		n.Add(e)
 		if got := e.Time.Sub(n.list()[0].Estimate).Round(time.Second); got != want {
 			t.Errorf("the origin moves back by %v, and the estimate by %v, want %v", back, got, want)
 		}
@@ -177,7 +184,7 @@ func TestOverlapDoesNotDependOnTheJournalsDelay(t *testing.T) {
 				case "login":
 					e.Monotonic = n.now
 					if !isLate {
-						n.Add(e, true)
+						n.Add(e)
 					}
 				case "sweep":
 					n.NoteOpen([]netip.AddrPort{e.From})
@@ -185,7 +192,7 @@ func TestOverlapDoesNotDependOnTheJournalsDelay(t *testing.T) {
 					n.NoteEnforced(makeVersion(2))
 				}
 			}
-			n.Add(e, true)
+			n.Add(e)
 
 			l := n.list()[0]
 			if l.Overlap != nil {
@@ -206,7 +213,7 @@ func TestFloodHidesNoKey(t *testing.T) {
 			key := fmt.Sprint(i % 4)
 			want[key] += count
 			for range count {
-				n.Add(n.makeEntry(key), true)
+				n.Add(n.makeEntry(key))
 			}
 		}
 
@@ -221,10 +228,10 @@ func TestFloodHidesNoKey(t *testing.T) {
 }
 
 func TestLostLoginsLeaveOneWithoutAKey(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "key-logins.json")
+	file := filepath.Join(t.TempDir(), "key-logins.jsonl")
 	n := newNode(file)
 	for i := range rpc.MaxKeyLogins + 5 {
-		n.Add(n.makeEntry(fmt.Sprintf("SHA256:%043d", i)), true)
+		n.Add(n.makeEntry(fmt.Sprintf("SHA256:%043d", i)))
 	}
 	n.stop()
 	n.start()
@@ -236,21 +243,15 @@ func TestLostLoginsLeaveOneWithoutAKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.start()
-	if list := n.list(); len(list) != 1 || list[0].Key != "" {
-		t.Errorf("a damaged file gives %+v", list)
+	if list := n.list(); len(list) != rpc.MaxKeyLogins || list[len(list)-1].Key != "" {
+		t.Errorf("a damaged file gives %d logins, want those of its copy, and then one without a key", len(list))
 	}
-}
 
-func TestJournalIsReadFromBeforeAChangeOfTheClock(t *testing.T) {
-	n := newNode("")
-	e := n.makeEntry("a")
-	n.Add(e, true)
-	n.now += time.Minute
-
-	for _, step := range []time.Duration{-time.Hour, 0, time.Hour} {
-		got := n.FindStart(booted.Add(n.now + step))
-		if want := e.Time.Add(min(step, 0) - time.Second); !got.Equal(want) {
-			t.Errorf("after a step of %v, reading starts at %v, want %v", step, got, want)
-		}
+	if err := os.Remove(n.configure().RollbackFile); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	if list := n.list(); len(list) != 1 || list[0].Key != "" {
+		t.Errorf("a damaged file without a copy gives %+v", list)
 	}
 }

@@ -1,15 +1,18 @@
 package logins
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"strings"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/safetext"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
 	"rolekey/noded/system"
 )
 
@@ -25,95 +28,76 @@ type Owner struct {
 	IsFormer bool // true if the map in force does not list the key
 }
 
-// Rate limits for audit log lines about logins. Each key is limited separately, so that a flood of
-// logins cannot hide those of another person. The limit for nodes is low, because they log in during
-// every cluster verification.
-const (
-	personBurst, personInterval = 60, 10 * time.Second
-	nodeBurst, nodeInterval     = 1, time.Hour
+// keyWait is how long after a login its line waits for the key that preceded a second factor. sshd writes the auth
+// file only when PAM has opened the session.
+const keyWait = 5 * time.Second
 
-	// Once maxForeignKeys keys have their own rate limit, further keys without a known owner share a
-	// single one.
-	maxForeignKeys = 64
-)
-
-// loginQuota rate-limits the audit log lines for the logins of one key, and counts the lines that were
-// suppressed.
-type loginQuota struct {
-	limiter *rate.Limiter
-	omitted int64
-}
-
-// loginQuotas holds the audit rate limits, keyed by authentication method and key fingerprint. The
-// fingerprint is empty for logins without a key.
-type loginQuotas map[string]*loginQuota
-
-// admitLine reports whether the rate limit allows an audit log line for the login e. If so, omitted is
-// the number of lines that this limit has suppressed since it last allowed one.
-func (q loginQuotas) admitLine(e system.Login, owner Owner, now time.Time) (omitted int64, ok bool) {
-	// A key gets a new quota when the map drops it, so that its earlier logins cannot hide a later one.
-	quota := q.findQuota(fmt.Sprint(e.Method, " ", e.Key, " ", owner.IsFormer), owner, now)
-	if !quota.limiter.AllowN(now, 1) {
-		quota.omitted++
-		return 0, false
-	}
-	omitted, quota.omitted = quota.omitted, 0
-	return omitted, true
-}
-
-func (q loginQuotas) findQuota(name string, owner Owner, now time.Time) *loginQuota {
-	if q[name] == nil && len(q) >= maxForeignKeys {
-		q.dropIdle(now)
-		if owner == (Owner{}) && len(q) >= maxForeignKeys {
-			name = ""
-		}
-	}
-
-	if q[name] == nil {
-		q[name] = &loginQuota{limiter: rate.NewLimiter(rate.Every(personInterval), personBurst)}
-		if owner.Node != "" && !owner.IsFormer {
-			q[name].limiter = rate.NewLimiter(rate.Every(nodeInterval), nodeBurst)
-		}
-	}
-	return q[name]
-}
-
-// dropIdle deletes the quotas that are equivalent to a new one: their limiter is full, and they have no
-// suppressed lines to report.
-func (q loginQuotas) dropIdle(now time.Time) {
-	for name, quota := range q {
-		if quota.omitted == 0 && quota.limiter.TokensAt(now) >= float64(quota.limiter.Burst()) {
-			delete(q, name)
-		}
-	}
-}
-
-// auditLogin writes the login e to the audit log, subject to the rate limit. It is called only from
-// followJournal's goroutine.
-func (s *Sessions) auditLogin(e system.Login) {
-	owner := s.findOwner(e.Key)
-	omitted, ok := s.quotas.admitLine(e, owner, time.Now())
-	if !ok {
-		return
+// describeLogin returns the audit event of the login e.
+func (s *Sessions) describeLogin(ctx context.Context, e system.Login) audit.Event {
+	key := e.Key
+	if key == "" && e.Boot == s.boot {
+		key = s.awaitKey(ctx, e)
 	}
 
 	event := audit.Event{
 		Act:    audit.SSHLogin,
-		Caller: audit.Caller{Person: owner.Person, Remote: formatRemote(e.From)},
+		Caller: audit.Caller{Remote: formatRemote(e.From)},
 		Op:     e.Method,
 		Target: fmt.Sprintf("pid %d", e.PID),
-		Count:  omitted,
 		Time:   e.Time,
 	}
-	if e.Key != "" {
-		event.After = audit.Values{"key": e.Key}
+	if key == "" {
+		return event
 	}
+
+	owner := s.findOwner(key)
+	event.Person = owner.Person
 	if owner.Node != "" {
 		event.Actor = "node " + string(owner.Node)
 	}
 
-	s.cfg.Audit.Write(event)
-	s.record.markAudited(e.Monotonic)
+	event.After = audit.Values{
+		"key":         key,
+		"comment":     safetext.CutText(owner.Comment, audit.MaxText, ""),
+		"certificate": e.Certificate.ID,
+		"serial":      e.Certificate.Serial,
+		"authority":   e.Certificate.Authority,
+	}
+	maps.DeleteFunc(event.After, func(_, value string) bool { return value == "" })
+	return event
+}
+
+// awaitKey returns the key of a login whose journal entry names none, or "". It takes the key from the record of
+// identified logins, as the list of sessions does. While the connection is open and unidentified, it examines the
+// connections again, until keyWait after the login.
+func (s *Sessions) awaitKey(ctx context.Context, e system.Login) string {
+	k, isKnown := s.record.findLoggedBy(e)
+	for pause := 50 * time.Millisecond; !isKnown && s.isOpen(e); pause *= 2 {
+		s.recordOpenLogins(ctx)
+		k, isKnown = s.record.findLoggedBy(e)
+
+		left := e.Monotonic + slack.Add(keyWait) - system.ReadMonotonic()
+		if isKnown || left <= 0 || task.Pause(ctx, min(pause, left), nil) != nil {
+			break
+		}
+	}
+
+	// Of several keys, prefer one that names somebody.
+	for _, key := range k.Keys {
+		if owner := s.findOwner(key); owner.Person != "" || owner.Node != "" {
+			return key
+		}
+	}
+	if len(k.Keys) == 0 {
+		return ""
+	}
+	return k.Keys[0]
+}
+
+// isOpen reports whether the process that logged the login e still runs.
+func (s *Sessions) isOpen(e system.Login) bool {
+	_, began := s.proc.Stat(e.PID)
+	return began != 0 && !isBefore(e, began)
 }
 
 // findOwner returns the present or last owner of the key with the given fingerprint, or the zero Owner.

@@ -9,20 +9,16 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/noded/loginreader"
 	"rolekey/noded/system"
 )
 
 // Journal provides the entries that sshd writes to the systemd journal for successful logins.
 // *system.Systemd implements it.
 type Journal interface {
-	FollowLogins(ctx context.Context, since time.Time, found func(system.Login)) error
+	loginreader.Journal
 	FindLogins(ctx context.Context, pids []int) ([]system.Login, error)
-	FindLastLogin(ctx context.Context, since time.Time) (time.Duration, error)
-
-	// SyncJournal waits until everything that was logged before the call has been processed.
-	SyncJournal(ctx context.Context) error
 }
 
 const (
@@ -34,9 +30,6 @@ const (
 	// sent the entry. journald uses its own wake-up time as the timestamp, and may have woken up before
 	// the entry was sent.
 	entrySlack = time.Second
-
-	// maxReplay is the age above which a login from a downtime of noded is not written to the audit log.
-	maxReplay = 24 * time.Hour
 
 	// minRetry and maxRetry bound the backoff before a failed journalctl is started again.
 	minRetry = time.Second
@@ -129,64 +122,14 @@ func isBefore(e system.Login, began time.Duration) bool {
 	return e.Monotonic+system.MeasureSuspension()+entrySlack < began
 }
 
-// followJournal processes sshd's login entries from the journal until ctx is done. It restarts
-// journalctl with a backoff if that fails.
-func (s *Sessions) followJournal(ctx context.Context) error {
-	backoff := task.Backoff{First: minRetry, Max: maxRetry}
-	for pause := minRetry; ; pause = backoff.Next(pause) {
-		began := time.Now()
-		s.loadBacklog(ctx)
-		err := s.followLogins(ctx)
-		if time.Since(began) > maxRetry {
-			pause = minRetry
-		}
-
-		if ctx.Err() == nil {
-			s.cfg.Log.Warn("cannot follow the journal; SSH logins are not audited meanwhile", zap.Error(err))
-		}
-		if err := task.Pause(ctx, pause, nil); err != nil {
-			return err
-		}
-	}
-}
-
-// followLogins processes the logins that noded has missed, and then new ones, until journalctl exits.
-// journalctl does not mark the end of the old entries, so a second query looks for the last of them.
-func (s *Sessions) followLogins(ctx context.Context) error {
-	since := cluster.PickEarlier(s.findReplayStart(), s.keyLogins.FindStart(time.Now()))
-	defer s.keyLogins.NoteInterruption()
-
-	ctx, cancel := context.WithCancel(ctx)
-	var query task.Fanout
-	defer query.Wait()
-	defer cancel()
-
-	query.Go(func() {
-		_ = task.Retry(ctx, task.Backoff{First: minRetry, Max: maxRetry}, func() (bool, error) { // fails only if ctx is done
-			end, err := s.cfg.Journal.FindLastLogin(ctx, since)
-			if err == nil {
-				s.keyLogins.ExpectEnd(end)
-			}
-			return err == nil, nil
-		})
-	})
-	return s.cfg.Journal.FollowLogins(ctx, since, func(e system.Login) { s.noteLogin(ctx, e) })
-}
-
-// findReplayStart returns the time from which the audit log needs the journal: shortly before the last
-// login that was audited, but no further back than about maxReplay.
-func (s *Sessions) findReplayStart() time.Time {
-	return time.Now().Add(s.findAuditStart() - system.ReadMonotonic() - time.Second)
-}
-
-// findAuditStart returns the time, on CLOCK_MONOTONIC, after which logins are written to the audit log.
-func (s *Sessions) findAuditStart() time.Duration {
-	return max(s.record.lastAudited(), system.ReadMonotonic()-maxReplay)
+// retryBacklog calls loadBacklog until it succeeds, or until ctx is done.
+func (s *Sessions) retryBacklog(ctx context.Context) error {
+	return task.Retry(ctx, task.Backoff{First: minRetry, Max: maxRetry}, func() (bool, error) { return s.loadBacklog(ctx), nil })
 }
 
 // loadBacklog loads the journal entries of the SSH connections that are already open. It looks them up
-// by PID, since they may be months old.
-func (s *Sessions) loadBacklog(ctx context.Context) {
+// by PID, since they may be months old. It reports whether the lookup has succeeded.
+func (s *Sessions) loadBacklog(ctx context.Context) bool {
 	defer task.Poke(s.loggedIn)
 	defer s.Wake()
 	defer s.backlogRead()
@@ -210,6 +153,7 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 		// Leave a margin, because journald may not have stored the most recent entries yet.
 		s.logged.noteProgress(asked - loginWindow)
 	}
+	return err == nil
 }
 
 func (s *Sessions) loadEntries(ctx context.Context, pids []int) error {
@@ -227,31 +171,5 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 	if s.cfg.Journal != nil {
 		_ = task.Pause(ctx, backlogWait, s.backlog) // continue even if the wait was interrupted
 		s.backlogRead()
-	}
-}
-
-func (s *Sessions) noteLogin(ctx context.Context, e system.Login) {
-	s.logged.addEntry(e)
-	s.logged.noteProgress(e.Monotonic)
-	s.noteSSHDLine(e)
-
-	// If sshd's settings are unknown, audit every login, but raise no alarm for another account.
-	d, err := s.cfg.SSHD(ctx)
-	if err != nil {
-		d.Account = "root"
-	}
-	isManaged := d.isNamed(e.Account)
-	s.keyLogins.Add(e, isManaged)
-	s.counter.addLogin(err == nil && s.isAllowed(e, d))
-	if err == nil && !isManaged {
-		return
-	}
-
-	task.Poke(s.loggedIn)
-	if s.record.hasPossibleKeys() {
-		s.Wake()
-	}
-	if e.Monotonic > s.findAuditStart() {
-		s.auditLogin(e)
 	}
 }

@@ -2,7 +2,6 @@ package logins
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -25,7 +24,21 @@ func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]system.Login,
 	return slices.DeleteFunc(slices.Clone(j.old), func(l system.Login) bool { return !slices.Contains(pids, l.PID) }), nil
 }
 
-func (j *fakeJournal) FindLastLogin(context.Context, time.Time) (time.Duration, error) { return 0, nil }
+// To a comparison, the journal looks empty.
+
+func (j *fakeJournal) ReadLogins(context.Context, system.Mark, func(system.Login)) error { return nil }
+
+func (j *fakeJournal) FindFirst(context.Context, system.Mark) (system.Mark, error) {
+	return system.Mark{}, nil
+}
+
+func (j *fakeJournal) FindLast(context.Context, string) (system.Mark, error) {
+	return system.Mark{}, nil
+}
+
+func (j *fakeJournal) ListBoots(context.Context) ([]string, error) { return nil, nil }
+
+func (j *fakeJournal) HasShutDown(context.Context, string) (bool, error) { return true, nil }
 
 func (j *fakeJournal) SyncJournal(ctx context.Context) error {
 	select {
@@ -36,10 +49,11 @@ func (j *fakeJournal) SyncJournal(ctx context.Context) error {
 	}
 }
 
-func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(system.Login)) error {
+func (j *fakeJournal) FollowLogins(ctx context.Context, from system.Mark, found func(system.Login)) error {
 	for {
 		select {
 		case l := <-j.news:
+			l.Boot = from.Boot
 			found(l)
 		case <-ctx.Done():
 			return ctx.Err()
@@ -196,39 +210,6 @@ func TestG4JournalSparesTunnel(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectOpen(t, bob)
-}
-
-// TestLoginQuotas: no flood hides another person, and each is bounded and counted.
-func TestLoginQuotas(t *testing.T) {
-	q, now := loginQuotas{}, time.Now()
-	count := func(owner Owner, keys int) (lines int) {
-		for i := range 10000 {
-			if _, ok := q.admitLine(system.Login{Key: fmt.Sprint(owner, i%keys)}, owner, now); ok {
-				lines++
-			}
-		}
-		return lines
-	}
-	if strangers := count(Owner{}, 10000); strangers > maxForeignKeys+personBurst {
-		t.Errorf("%d lines for foreign keys", strangers)
-	}
-	node := Owner{Node: "node1"}
-	if alice, probes := count(Owner{Person: "alice"}, 1), count(node, 1); alice != personBurst || probes != 1 {
-		t.Errorf("%d lines for a person, %d for a node", alice, probes)
-	}
-	if omitted, ok := q.admitLine(system.Login{Key: fmt.Sprint(node, 0)}, node, now.Add(2*nodeInterval)); !ok || omitted != 9999 {
-		t.Errorf("later: %v, %d omitted", ok, omitted)
-	}
-
-	for _, owner := range []Owner{{Person: "alice"}, node} {
-		e := system.Login{Key: fmt.Sprint(owner, 0)}
-		owner.IsFormer = true
-		for i := range 2 {
-			if _, ok := q.admitLine(e, owner, now); !ok {
-				t.Errorf("the earlier logins of %v hide login %d after its revocation", owner, i+1)
-			}
-		}
-	}
 }
 
 // TestKnownLoginsCauseNoFrequentSweeps: a colleague's session cannot turn into one of the removed person,

@@ -23,23 +23,22 @@ func (s *Sessions) openKeyLogins() {
 	// The configured origin refers to the boot clock, which unlike the journal's clock also counts while
 	// the machine sleeps.
 	findOrigin := func() time.Time {
-		if s.cfg.Origin == nil {
+		if s.cfg.KeyLogins.Origin == nil {
 			return time.Time{}
 		}
-		origin := s.cfg.Origin()
+		origin := s.cfg.KeyLogins.Origin()
 		if origin.IsZero() {
 			return origin
 		}
 		return origin.Add(system.MeasureSuspension())
 	}
 
-	s.keyLogins = keylogins.Open(keylogins.Config{
-		File:   s.cfg.KeyLogins,
-		Boot:   s.record.data.Boot,
-		Log:    s.cfg.Log,
-		Now:    system.ReadMonotonic,
-		Origin: findOrigin,
-	}, s.findAuditStart())
+	cfg := s.cfg.KeyLogins
+	cfg.Boot = s.boot
+	cfg.Log = s.cfg.Log
+	cfg.Now = system.ReadMonotonic
+	cfg.Origin = findOrigin
+	s.keyLogins = keylogins.Open(cfg, s.findAuditStart())
 }
 
 // NoteEnforced records that authorized_keys follows the map with the given version, and that EndAllRevoked has
@@ -66,9 +65,16 @@ func (s *Sessions) noteOpenLogins(r revocation, open []*login) {
 	s.keyLogins.NoteOpen(clients)
 }
 
-// HasKeyLogins reports whether ListKeyLogins has something to report.
+// HasKeyLogins reports whether ListKeyLogins has something to report. The master asks with each access report, so
+// HasKeyLogins also has the journal compared soon. It does not wait for that, because a revocation waits for the
+// report. If the comparison finds a login that matters, CountLogins makes the master ask again.
 func (s *Sessions) HasKeyLogins() bool {
-	return s.keyLogins != nil && (s.keyLogins.HasNews() || s.hasUnseen())
+	if s.keyLogins == nil {
+		return false
+	}
+
+	s.reader.CompareSoon()
+	return s.keyLogins.HasNews() || s.hasUnseen()
 }
 
 // ListKeyLogins returns the logins with a key that have followed the given one, and forgets the others.

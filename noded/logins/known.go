@@ -2,9 +2,11 @@ package logins
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/internal/task"
@@ -126,6 +128,21 @@ func (r *record) findLogin(name string) (knownLogin, bool) {
 	defer r.mu.Unlock()
 	k, ok := r.data.Logins[name]
 	return k, ok
+}
+
+// findLoggedBy returns the recorded login whose journal entry is e, even if its connection has closed. The process
+// and the client's address and port identify it; see login.name.
+func (r *record) findLoggedBy(e system.Login) (knownLogin, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	process, client := fmt.Sprintf("process %d of ", e.PID), " from "+e.From.String()
+	for name, k := range r.data.Logins {
+		if strings.HasPrefix(name, process) && strings.HasSuffix(name, client) {
+			return k, true
+		}
+	}
+	return knownLogin{}, false
 }
 
 func (r *record) setLogin(name string, k knownLogin) {

@@ -29,7 +29,8 @@ func (c *loginCounter) addLogin(isAllowed bool) {
 func (c *loginCounter) addDeferred() { c.counted.Add(c.deferred.Swap(0)) }
 
 // CountLogins returns the number of SSH logins, to any account, that the journal has reported since noded
-// started. A login that the map allows is left out until the next call of NoteEnforced.
+// started. A login that the map allows is left out until the next call of NoteEnforced, unless the master's queue
+// is half full.
 func (s *Sessions) CountLogins() uint64 { return s.counter.counted.Load() }
 
 // isAllowed reports whether the map allows the login e: its account, its key and its client's address.

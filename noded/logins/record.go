@@ -80,8 +80,8 @@ func (r *record) markAudited(at time.Duration) {
 	defer r.save()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.data.Audited = at
-	r.unsaved = true
+	r.unsaved = r.unsaved || at > r.data.Audited
+	r.data.Audited = max(r.data.Audited, at)
 }
 
 func (r *record) lastAudited() time.Duration {

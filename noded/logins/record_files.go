@@ -34,7 +34,8 @@ type recordFile struct {
 	Format int    `json:"format"`
 	Boot   string `json:"boot"` // boot ID; the fields below are valid only during that boot
 
-	// Audited is the time of the last login that was written to the audit log, on CLOCK_MONOTONIC.
+	// Audited is the time of the last login that was written to the audit log, on CLOCK_MONOTONIC. Release
+	// 0.10.0 continues there. This release does so only if it has no position in the journal.
 	Audited time.Duration `json:"audited_ns,omitempty"`
 
 	// PossibleKeys maps the name of each unidentified connection to the keys that were revoked while it was

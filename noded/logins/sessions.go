@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/keylogins"
+	"rolekey/noded/loginreader"
 	"rolekey/noded/system"
 )
 
@@ -58,10 +59,12 @@ type Config struct {
 	Journal   Journal
 	Logind    Logind
 
-	// KeyLogins is the path of the file that stores the logins for the master, and Origin is as in
-	// keylogins.Config. They are used only if there is a Journal.
-	KeyLogins string
-	Origin    func() time.Time
+	// The following fields are used only if there is a Journal. KeyLogins configures the queue for the master; New
+	// sets its Boot, Log and Now. Position is the path of the file that stores the position in the journal, and
+	// AuditFile is the path of Audit's file.
+	KeyLogins keylogins.Config
+	Position  string
+	AuditFile string
 
 	Unseen UnseenConfig
 
@@ -94,6 +97,7 @@ type Sessions struct {
 	cfg       Config
 	proc      system.ProcDir
 	root      string        // root directory under which to look for a Ganeti installation
+	boot      string        // the ID of the current boot
 	awaitLock chan struct{} // a lock that serializes calls of Await
 	wake      chan struct{} // wakes Run
 
@@ -111,11 +115,11 @@ type Sessions struct {
 	hangups     hangups                   // recently ended logins; guarded by cleanupLock
 
 	record      record
-	keyLogins   *keylogins.Queue // nil if there is no journal
+	keyLogins   *keylogins.Queue    // nil if there is no journal
+	reader      *loginreader.Reader // nil if there is no journal
 	logged      loginTable
 	unseen      unseenPeriods
 	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
-	quotas      loginQuotas
 	counter     loginCounter
 	backlog     chan struct{} // closed by backlogRead
 	backlogRead func()        // ends the wait for the initial journal query; see awaitBacklog
@@ -152,6 +156,7 @@ func New(cfg Config) *Sessions {
 	if cfg.Journal != nil {
 		s.record.beginAudit(system.ReadMonotonic())
 		s.openKeyLogins()
+		s.openReader()
 	}
 	return s
 }
@@ -166,7 +171,6 @@ func newSessions(cfg Config) *Sessions {
 		loggedIn:    make(chan struct{}, 1),
 		endedByKey:  map[string]int{},
 		ended:       map[string]bool{},
-		quotas:      loginQuotas{},
 		record:      record{path: cfg.Record, log: cfg.Log},
 		logged:      loginTable{proc: system.Proc, entries: map[int][]system.Login{}},
 		backlog:     make(chan struct{}),
@@ -176,6 +180,7 @@ func newSessions(cfg Config) *Sessions {
 
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
 	s.record.load()
+	s.boot = s.record.data.Boot
 	return s
 }
 
@@ -221,8 +226,8 @@ func (s *Sessions) Run(ctx context.Context) error {
 		return g.Wait()
 	}
 
-	g.Go("journal", s.followJournal)
-	g.Go("key logins", s.keyLogins.Run)
+	g.Go("journal", s.reader.Run)
+	g.Go("open logins", s.retryBacklog)
 	g.Go("records", s.recordLogins)
 	g.Go("lookups", s.serveLookups)
 	return g.Wait()

@@ -24,12 +24,31 @@ type Login struct {
 	// if sshd is configured with "FingerprintHash md5".
 	Key       string
 	Certified bool // true if the client presented Key in an SSH certificate
+
+	Certificate Certificate // zero unless Certified is true
+
+	Boot   string // the ID of the boot to which PID and Monotonic refer
+	Cursor string // journalctl's name for the entry
+}
+
+// Certificate is what sshd logs about a client's SSH certificate. Serial and Authority are empty if the ID is so
+// long that sshd has cut the message.
+type Certificate struct {
+	ID        string
+	Serial    string
+	Authority string // the fingerprint of the CA's key
+}
+
+// Mark returns the place of the login's entry in the journal.
+func (l Login) Mark() Mark {
+	return Mark{Boot: l.Boot, Cursor: l.Cursor, At: l.Monotonic, Time: l.Time}
 }
 
 // entry is a line of "journalctl --output=json". journald sets the fields that start with an
 // underscore; the sender chooses the others.
 type entry struct {
 	Boot      string `json:"_BOOT_ID"`
+	Cursor    string `json:"__CURSOR"`
 	UID       string `json:"_UID"`
 	PID       int    `json:"_PID,string"`
 	Exe       string `json:"_EXE"`
@@ -66,13 +85,19 @@ func (e entry) monotonic() time.Duration { return time.Duration(e.Monotonic) * t
 // acceptedMessage matches the message that sshd logs for a successful login, and acceptedKey matches
 // the key description at the end of that message. Both patterns are anchored so that a client cannot
 // fake a match. A client can choose user names and certificate IDs. But neither ever starts a message,
-// and the ID comes after the fingerprint.
+// and the ID comes after the fingerprint. After a comma, sshd appends details such as the signature count
+// of a security key.
+//
+// acceptedCertificate matches what follows " ID ". The ID may contain anything, so the last serial counts.
 var (
 	acceptedMessage = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
 	})
 	acceptedKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})($| ID )`)
+		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})(?:$|, |( ID )(.*))`)
+	})
+	acceptedCertificate = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(.*) \(serial (\d+)\) CA \S+ ([^\s,]+)(?:$|, )`)
 	})
 )
 
@@ -84,13 +109,34 @@ func parseLogin(line []byte, boot string) (Login, bool) {
 	if !ok || e.Transport != "syslog" || m == nil || isRelayed(e.Message) {
 		return Login{}, false
 	}
+
 	from, ok := parseLoggedEndpoint(m[3], m[4])
-	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
+	l := Login{
+		PID:       e.PID,
+		Monotonic: e.monotonic(),
+		Time:      time.UnixMicro(e.Realtime),
+		Account:   m[2],
+		From:      from,
+		Method:    m[1],
+		Boot:      boot,
+		Cursor:    e.Cursor,
+	}
+
 	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
 		l.Key = key[1]
 		l.Certified = key[2] != ""
+		l.Certificate = parseCertificate(key[3])
 	}
 	return l, ok
+}
+
+// parseCertificate parses the text that follows " ID " in sshd's message.
+func parseCertificate(text string) Certificate {
+	m := acceptedCertificate().FindStringSubmatch(text)
+	if m == nil {
+		return Certificate{ID: text}
+	}
+	return Certificate{ID: m[1], Serial: m[2], Authority: m[3]}
 }
 
 // isRelayed reports whether sshd's privileged monitor process logged message on behalf of its

@@ -29,21 +29,27 @@ func encodeEntry(changes fields) []byte {
 }
 
 func TestParseLogin(t *testing.T) {
-	usual := Login{70, 5 * time.Second, time.UnixMicro(9e6), "root", netip.MustParseAddrPort("192.0.2.7:4000"), "publickey", ownKey, false}
+	usual := Login{70, 5 * time.Second, time.UnixMicro(9e6), "root", netip.MustParseAddrPort("192.0.2.7:4000"), "publickey", ownKey, false, Certificate{}, "b1", ""}
 	replace := func(old, next string) fields { return fields{"MESSAGE": strings.Replace(accepted, old, next, 1)} }
+	certify := func(id, serial, authority string) func(*Login) {
+		return func(l *Login) { l.Certified, l.Certificate = true, Certificate{id, serial, authority} }
+	}
 	for name, c := range map[string]struct {
 		fields fields
 		change func(*Login)
 	}{
-		"sshd":           {},
-		"sshd-session":   {fields: fields{"_EXE": "/usr/lib/openssh/sshd-session"}},
-		"upgraded":       {fields: fields{"_EXE": "/usr/sbin/sshd (deleted)"}},
-		"mapped address": {fields: replace("192.0.2.7", "::ffff:192.0.2.7")},
-		"certificate":    {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-CERT", 1) + " ID x ssh2: RSA " + otherKey + " (serial 1) CA RSA " + otherKey}, change: func(l *Login) { l.Certified = true }},
-		"zone":           {replace("192.0.2.7", "fe80::1%eth0"), func(l *Login) { l.From = netip.MustParseAddrPort("[fe80::1]:4000") }},
-		"unix socket":    {replace("192.0.2.7", "UNKNOWN"), func(l *Login) { l.From = netip.AddrPort{} }},
-		"md5":            {replace(ownKey, "MD5:00:11"), func(l *Login) { l.Key = "" }},
-		"a host's key":   {replace("publickey", "hostbased"), func(l *Login) { l.Method, l.Key = "hostbased", "" }},
+		"sshd":                   {},
+		"sshd-session":           {fields: fields{"_EXE": "/usr/lib/openssh/sshd-session"}},
+		"upgraded":               {fields: fields{"_EXE": "/usr/sbin/sshd (deleted)"}},
+		"mapped address":         {fields: replace("192.0.2.7", "::ffff:192.0.2.7")},
+		"certificate":            {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-CERT", 1) + " ID x ssh2: RSA " + otherKey + " (serial 1) CA RSA " + otherKey}, change: certify("x ssh2: RSA "+otherKey, "1", otherKey)},
+		"security key":           {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-SK", 1) + ", signature count = 305419896"}},
+		"certified security key": {fields{"MESSAGE": accepted + " ID a (serial 1) CA b c (serial 2) CA RSA " + otherKey + ", signature count = 7"}, certify("a (serial 1) CA b c", "2", otherKey)},
+		"cut certificate":        {fields{"MESSAGE": accepted + " ID long"}, certify("long", "", "")},
+		"zone":                   {replace("192.0.2.7", "fe80::1%eth0"), func(l *Login) { l.From = netip.MustParseAddrPort("[fe80::1]:4000") }},
+		"unix socket":            {replace("192.0.2.7", "UNKNOWN"), func(l *Login) { l.From = netip.AddrPort{} }},
+		"md5":                    {replace(ownKey, "MD5:00:11"), func(l *Login) { l.Key = "" }},
+		"a host's key":           {replace("publickey", "hostbased"), func(l *Login) { l.Method, l.Key = "hostbased", "" }},
 		"pam": {
 			fields{"MESSAGE": "Accepted keyboard-interactive/pam for root from 192.0.2.7 port 4000 ssh2"},
 			func(l *Login) { l.Method, l.Key = "keyboard-interactive/pam", "" },

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +17,7 @@ import (
 const (
 	maxEntry     = 1 << 20          // maximum bytes per entry; journalctl omits fields over 4 KiB
 	maxMatches   = 256              // maximum number of PIDs on one journalctl command line
+	maxComplaint = 512              // maximum bytes of journalctl's standard error in an error message
 	queryTimeout = 5 * time.Second  // timeout for systemctl and for one-off journal queries
 	syncTimeout  = 30 * time.Second // timeout for journalctl --sync, which waits for the disk
 )
@@ -32,25 +35,23 @@ func MeasureSuspension() time.Duration {
 	return max(SinceBoot()-ReadMonotonic(), 0).Round(10 * time.Millisecond)
 }
 
-// FollowLogins follows the journal and passes each SSH login to the given callback. It begins at the
-// given time, and includes future logins. It blocks until ctx is done or journalctl exits, and always
-// returns an error. journalctl sleeps while nothing is logged.
-func (h *Systemd) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
-	err := h.readLogins(ctx, found, "--follow", "--lines=all", formatSince(since))
+// FollowLogins is like ReadLogins, but includes future logins. It blocks until ctx is done or journalctl
+// exits, and always returns an error. journalctl sleeps while nothing is logged. It can also miss entries
+// without exiting, for example after the journal's directory was replaced.
+func (h *Systemd) FollowLogins(ctx context.Context, from Mark, found func(Login)) error {
+	// Without --lines=all, --follow begins with the last ten entries.
+	err := h.grepLogins(ctx, from.Boot, found, append(from.formatStart(), "--follow", "--lines=all")...)
 	if err == nil {
 		err = errors.New("journalctl has ended")
 	}
 	return err
 }
 
-// FindLastLogin returns the time, on CLOCK_MONOTONIC, of the last SSH login that the journal has from the
-// given time on. It returns zero if there is none.
-func (h *Systemd) FindLastLogin(ctx context.Context, since time.Time) (last time.Duration, err error) {
-	err = h.readLogins(ctx, func(l Login) { last = max(last, l.Monotonic) }, formatSince(since))
-	return last, err
+// ReadLogins passes the SSH logins of the boot from.Boot to the callback, the oldest first. It begins with the
+// entry at the mark, or near that entry if the journal has lost it. So it may also pass earlier logins.
+func (h *Systemd) ReadLogins(ctx context.Context, from Mark, found func(Login)) error {
+	return h.grepLogins(ctx, from.Boot, found, from.formatStart()...)
 }
-
-func formatSince(t time.Time) string { return fmt.Sprintf("--since=@%d", max(t.Unix(), 1)) }
 
 // FindLogins searches the journal for the SSH logins that processes with the given PIDs logged during
 // this boot. Logins with the same PID are sorted by time, and may come from different processes, since
@@ -89,44 +90,96 @@ func (h *Systemd) HasJournal(ctx context.Context) (found bool) {
 	return err == nil && found
 }
 
+// readLogins passes the logins of this boot that match args to the callback.
 func (h *Systemd) readLogins(ctx context.Context, found func(Login), args ...string) error {
-	args = append(args, "_TRANSPORT=syslog")
+	return h.grepLogins(ctx, h.boot, found, args...)
+}
+
+// grepLogins passes the logins of the given boot that match args to the callback. journalctl itself skips
+// sshd's other messages, of which failed logins can cause millions. args must not have --lines with a number,
+// because together with --grep that reverses the order in some versions.
+func (h *Systemd) grepLogins(ctx context.Context, boot string, found func(Login), args ...string) error {
+	args = append(args, "_BOOT_ID="+boot, "_UID=0", "_TRANSPORT=syslog")
 	for _, program := range sshdPrograms {
 		args = append(args, "_COMM="+program)
 	}
-	return h.readJournal(ctx, args, func(line []byte) {
-		if l, ok := parseLogin(line, h.boot); ok {
+
+	hasOutput := false
+	read := func(line []byte) bool {
+		hasOutput = true
+		if l, ok := parseLogin(line, boot); ok {
 			found(l)
 		}
-	})
+		return true
+	}
+
+	// The capital letter makes the pattern case-sensitive.
+	complaint, err := h.runJournalctl(ctx, slices.Concat(entryOptions, []string{"--grep=^Accepted "}, args), read)
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	switch {
+	case hasOutput || !hasExited || exit.ExitCode() != 1:
+		return err
+	case complaint == "":
+		return nil // with --grep, the exit status 1 also means that nothing matches
+	}
+
+	// journalctl may lack PCRE2, or may only have warned of a damaged file. Without --grep, its exit status
+	// is unambiguous.
+	_, err = h.runJournalctl(ctx, slices.Concat(entryOptions, args), read)
+	return err
 }
+
+// entryOptions make journalctl print each entry as one line that parseEntry can decode.
+var entryOptions = []string{"--output=json", "--output-fields=" + entryFields}
 
 // readJournal runs journalctl and calls read with the JSON line of each entry that matches args. Only
 // entries that root's processes wrote during this boot are included.
 func (h *Systemd) readJournal(ctx context.Context, args []string, read func(line []byte)) error {
+	_, err := h.runJournalctl(ctx, slices.Concat(entryOptions, args, []string{"_BOOT_ID=" + h.boot, "_UID=0"}), func(line []byte) bool {
+		read(line)
+		return true
+	})
+	return err
+}
+
+// runJournalctl runs journalctl on the system's journal, and calls read with each line of the output until read
+// returns false. complaint is the start of what journalctl has printed on its standard error.
+func (h *Systemd) runJournalctl(ctx context.Context, args []string, read func(line []byte) bool) (complaint string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	options := []string{"--system", "--boot=" + h.boot, "--quiet", "--no-pager", "--output=json", "--output-fields=" + entryFields}
-	cmd := h.newCommand(ctx, "journalctl", slices.Concat(options, args, []string{"_UID=0"})...)
+	var stderr complaintBuffer
+	cmd := h.newCommand(ctx, "journalctl", append([]string{"--system", "--quiet", "--no-pager"}, args...)...)
+	cmd.Stderr = &stderr
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		return fmt.Errorf("start journalctl: %w", err)
+		return "", fmt.Errorf("start journalctl: %w", err)
 	}
 
+	wantsMore := true
 	lines := bufio.NewScanner(out)
-	for lines.Buffer(nil, maxEntry); lines.Scan(); {
-		read(lines.Bytes())
+	for lines.Buffer(nil, maxEntry); wantsMore && lines.Scan(); {
+		wantsMore = read(lines.Bytes())
 	}
-	if lines.Err() != nil {
+	if !wantsMore || lines.Err() != nil {
 		cancel() // kill journalctl, since its output will not be read
 	}
 
-	if err := errors.Join(lines.Err(), cmd.Wait()); err != nil {
-		return fmt.Errorf("journalctl: %w", err)
+	err = errors.Join(lines.Err(), cmd.Wait())
+	complaint = strings.TrimSpace(string(stderr))
+	if err != nil && wantsMore {
+		return complaint, fmt.Errorf("journalctl: %w %q", err, complaint)
 	}
-	return nil
+	return complaint, nil
+}
+
+// complaintBuffer keeps the first maxComplaint bytes that are written to it.
+type complaintBuffer []byte
+
+func (b *complaintBuffer) Write(text []byte) (int, error) {
+	*b = append(*b, text[:min(len(text), maxComplaint-len(*b))]...)
+	return len(text), nil
 }
