@@ -25,7 +25,7 @@ import (
 // backup, provided that its state includes the newest map that it has verified.
 func (d *Daemon) backUp(ctx context.Context, r *rpc.BackupRequest) (any, func(io.Writer) error, error) {
 	b, about, seal, err := d.backupFor(r.Recipients)
-	d.audit.Write(audit.Event{Act: audit.Backup, Caller: audit.CallerOf(ctx), Count: readers(r, about)}.Of(err))
+	d.audit.Write(audit.Event{Act: audit.Backup, Caller: describeLocalCaller(ctx), Count: readers(r, about)}.Of(err))
 	if err != nil {
 		return nil, nil, err
 	}

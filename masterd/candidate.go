@@ -148,6 +148,7 @@ func (m *candidate) openRaft(ctx context.Context) error {
 		Sender:    m.peers,
 		Hooks:     m.peers.Hooks(),
 		Logger:    d.logger("raft"),
+		Observer:  d.history,
 		Fatal:     d.stopRaft,
 		Timing:    d.cfg.Timing,
 		Held:      m.keeper.View().Map.Hash,

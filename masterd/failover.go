@@ -44,7 +44,7 @@ func (d *Daemon) Failover(ctx context.Context, to string, by audit.Caller) (rpc.
 
 // failover moves the master role to this node, or from this node to another one.
 func (d *Daemon) failover(ctx context.Context, r *rpc.FailoverRequest) (any, error) {
-	return d.moveMaster(ctx, r.To)
+	return d.Failover(ctx, r.To, describeLocalCaller(ctx))
 }
 
 func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, error) {

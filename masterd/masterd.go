@@ -18,6 +18,7 @@ import (
 	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/history"
 	"rolekey/masterd/logsearch"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
@@ -35,6 +36,7 @@ type Daemon struct {
 	cfg      Config
 	log      *zap.Logger
 	audit    *audit.Log
+	history  *history.Recorder // writes the changes that this node applies to audit
 	vault    *vault.Vault
 	tpm      *vault.Enrollment
 	recovery *recovery.Recovery
@@ -88,6 +90,7 @@ func New(cfg Config) *Daemon {
 	d.noded = newMembershipFollower(membershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
+	d.history = history.NewRecorder(history.Config{Paths: cfg.Paths, Audit: d.audit, Now: cfg.Now, Log: d.log.Named("history")})
 	return d
 }
 
@@ -103,6 +106,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	}
 
 	defer d.audit.Start(ctx, buildinfo.Version())()
+	defer d.history.Start(ctx)()
 	watched, err := monitor.New(d.configureMonitor())
 	if err != nil {
 		return errors.Join(err, l.Close())

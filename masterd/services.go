@@ -2,12 +2,11 @@ package masterd
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
+	"rolekey/masterd/history"
 	"rolekey/masterd/keyserver"
 	"rolekey/rpc"
 )
@@ -43,22 +42,16 @@ func (m *candidate) serveGrantCerts(ctx context.Context, q *rpc.Request) (any, e
 	return reply, err
 }
 
-// certsInLine is the maximum number of certificates listed in one audit log entry.
-const certsInLine = 30
-
 // auditGrants writes to the audit log that the request q was refused, if err says so, and which service
 // certificates were issued.
 func (m *candidate) auditGrants(q *rpc.Request, method rpc.Method, issued keyserver.Issued, err error) {
-	e := audit.Event{Act: audit.GrantsRefused, Caller: q.Caller(), Op: method.Name, Target: string(m.node.State().NameOf(q.Grant.Node))}
+	node := m.node.State().NameOf(q.Grant.Node)
 	if c := cluster.CodeOf(err); err != nil && c != cluster.CodeNotMaster && c != cluster.CodeNoQuorum {
-		m.d.audit.Write(e.Of(err))
+		m.d.audit.Write(audit.Event{Act: audit.GrantsRefused, Caller: q.Caller(), Op: method.Name, Target: string(node)}.Of(err))
 	}
-	e.Act, e.Op = audit.GrantsIssued, ""
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(issued)), certsInLine) {
-		e.After = audit.Values{}
-		for _, name := range names {
-			e.After[name] = issued[name].String()
-		}
+
+	for _, e := range history.DescribeCertificates(node, issued) {
+		e.Caller = q.Caller()
 		m.d.audit.Write(e)
 	}
 }

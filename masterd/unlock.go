@@ -73,7 +73,7 @@ func (d *Daemon) unlock(ctx context.Context, r *rpc.UnlockRequest) (any, error) 
 
 	reply := rpc.UnlockReply{Unlocked: d.locked()}
 	err := d.vault.Unlock(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}, r.Key)
-	d.audit.Write(audit.Event{Act: audit.Unlock, Caller: audit.CallerOf(ctx), Target: string(self.Name())}.Of(err))
+	d.audit.Write(audit.Event{Act: audit.Unlock, Caller: describeLocalCaller(ctx), Target: string(self.Name())}.Of(err))
 	if err != nil {
 		return reply, err
 	}
@@ -137,7 +137,7 @@ func (d *Daemon) enrollTPM(ctx context.Context, _ *struct{}) (any, error) {
 	if err == nil {
 		err = d.tpm.Enroll(ctx)
 	}
-	d.audit.Write(audit.Event{Act: audit.EnrollTPM, Caller: audit.CallerOf(ctx), Target: string(d.nodeName())}.Of(err))
+	d.audit.Write(audit.Event{Act: audit.EnrollTPM, Caller: describeLocalCaller(ctx), Target: string(d.nodeName())}.Of(err))
 	return nil, err
 }
 

@@ -130,7 +130,7 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 		err = signer.RecordSigned(store, first.Head())
 	}
 	if err == nil {
-		err = consensus.Bootstrap(id, store, snaps, first, 1, 1)
+		err = consensus.Bootstrap(id, store, snaps, first, state.GenesisIndex, 1)
 	}
 	return errors.Join(err, store.Close())
 }

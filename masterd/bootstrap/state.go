@@ -89,11 +89,11 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 		Recipients:   recipients.ListFingerprints(r.Init.RecoveryRecipient...),
 	}
 
-	cmd, err := state.Propose(state.New(), state.KindGenesis, body, state.Meta{Time: candmap.Stamp(r.Now), Actor: "gnt-cluster init"})
+	cmd, err := state.Propose(state.New(), state.KindGenesis, body, state.Meta{Time: candmap.Stamp(r.Now), Actor: state.GenesisActor})
 	if err != nil {
 		return nil, err
 	}
-	first, result := state.New().Apply(cmd, 1, 1)
+	first, result := state.New().Apply(cmd, state.GenesisIndex, 1)
 	if result.Err != nil {
 		return nil, result.Err
 	}

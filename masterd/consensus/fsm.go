@@ -26,6 +26,10 @@ type fsm struct {
 	// The field volume is the number of bytes in all snapshots and entries that have been applied.
 	volume atomic.Int64
 
+	observer    Observer      // may be nil
+	checkpoint  func() error  // calls the observer's Checkpoint
+	snapshotted atomic.Uint64 // index of the newest snapshot; set only if there is an observer
+
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced whenever the state changes
 }
@@ -71,11 +75,15 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return state.Result{Err: errStopped}
 	}
 
-	next, result := f.current.Load().Apply(cmd, l.Index, l.Term)
-	f.setState(next)
+	change := f.current.Load().ApplyEntry(cmd, l.Index, l.Term)
+	if f.observer != nil {
+		f.observer.NoteChange(change)
+	}
+
+	f.setState(change.After)
 	f.applied.Store(l.Index)
 	f.volume.Add(int64(len(l.Data)))
-	return result
+	return change.Result
 }
 
 // Snapshot implements raft.FSM. It copies nothing, because the state is immutable.
@@ -84,7 +92,12 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		// The state lacks an entry that raft considers applied, so a snapshot of it would be wrong.
 		return nil, fmt.Errorf("snapshot: %w", errStopped)
 	}
-	return snapshot{f.current.Load()}, nil
+
+	s := snapshot{f.current.Load()}
+	if f.observer == nil {
+		return s, nil
+	}
+	return observedSnapshot{snapshot: s, fsm: f, index: f.applied.Load()}, nil
 }
 
 // Restore implements raft.FSM. It always reads the whole snapshot from r. It does not decode a snapshot
@@ -115,6 +128,7 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 
+	f.noteSnapshot(s, r)
 	f.setState(s)
 	return nil
 }

@@ -57,6 +57,7 @@ type Config struct {
 	Hooks     Hooks
 	Timing    Timing // the zero value selects DefaultTiming
 	Logger    hclog.Logger
+	Observer  Observer // may be nil
 
 	// Held is the hash of this node's newest signed map. A majority of the voters has signed that map,
 	// which proves that the log is committed up to the map's log entry.
@@ -141,6 +142,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		savedLeader: loadLeader(cfg.Stable),
 	}
 
+	n.fsm.setObserver(life, cfg.Observer)
 	n.votes = newVoteStore(n.newRetryingStore(life))
 	n.votes.stored = n.noteVoteWrite
 	n.transport.allowance = n.allowForWrites

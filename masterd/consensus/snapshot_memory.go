@@ -73,14 +73,19 @@ func appendExactly(start []byte, r io.Reader, size int64) ([]byte, error) {
 // readStoredSnapshot returns the content of r, but at most one byte more than maxSnapshot. If r comes
 // from Snapshots.Open, the size is known, and only one buffer is allocated.
 func readStoredSnapshot(r io.Reader) ([]byte, error) {
-	source := r
-	if w, ok := r.(raft.ReadCloserWrapper); ok {
-		source = w.WrappedReadCloser()
-	}
-	if o, ok := source.(*openSnapshot); ok && o.size <= maxSnapshot {
+	if o := findStoredSnapshot(r); o != nil && o.size <= maxSnapshot {
 		return appendExactly(nil, r, o.size)
 	}
 	return io.ReadAll(io.LimitReader(r, maxSnapshot+1))
+}
+
+// findStoredSnapshot returns the snapshot that r reads, or nil if r does not come from Snapshots.Open.
+func findStoredSnapshot(r io.Reader) *openSnapshot {
+	if w, ok := r.(raft.ReadCloserWrapper); ok {
+		r = w.WrappedReadCloser()
+	}
+	o, _ := r.(*openSnapshot)
+	return o
 }
 
 // compareContent compares the content of r with want. If they are equal, other is nil. Otherwise other

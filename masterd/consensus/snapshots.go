@@ -174,7 +174,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, errors.Join(newDamageError(err, "snapshot %s", id), f.Close())
 	}
-	return meta, &openSnapshot{Reader: r, Closer: f, id: id, size: meta.Size}, nil
+	return meta, &openSnapshot{Reader: r, Closer: f, id: id, size: meta.Size, index: meta.Index}, nil
 }
 
 // readSnapshot checks the structure of a snapshot file and decrypts its metadata.
@@ -245,8 +245,9 @@ func readFrame(f *os.File) (record []byte, streamSize int64, err error) {
 type openSnapshot struct {
 	io.Reader
 	io.Closer
-	id   string
-	size int64 // bytes of plaintext, from the authenticated metadata
+	id    string
+	size  int64  // bytes of plaintext, from the authenticated metadata
+	index uint64 // the last log entry that the snapshot includes
 }
 
 // Read implements io.Reader. It wraps errors other than io.EOF in a *DamageError that identifies the

@@ -188,7 +188,7 @@ func (r *Runner) markResumed(ctx context.Context, j *state.Job) error {
 // updateActive commits the update u of job j. It is not an error if the state refuses the update
 // because the job has ended or is being canceled.
 func (r *Runner) updateActive(ctx context.Context, j *state.Job, u state.JobUpdate) error {
-	_, err := r.master.Change(withPerson(ctx, j), state.KindJobUpdate, u, j.Actor, j.RequestID)
+	_, err := r.master.Change(withSubmitter(ctx, j), state.KindJobUpdate, u, j.Actor, j.RequestID)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -85,15 +85,15 @@ func (r *Runner) watchState(ctx context.Context, cause error, holds func(*state.
 	}
 }
 
-// withPerson returns a context that makes the audit log attribute commits to the person who submitted
-// j.
-func withPerson(ctx context.Context, j *state.Job) context.Context {
-	return audit.WithCaller(ctx, audit.Caller{Person: j.Person})
+// withSubmitter returns a context that makes the audit log attribute commits to the person who submitted
+// j, and give that person's reason.
+func withSubmitter(ctx context.Context, j *state.Job) context.Context {
+	return audit.WithCaller(ctx, audit.Caller{Person: j.Person, Reason: j.Reason})
 }
 
 // RunJob runs a job until it ends or is suspended, or until this master's term ends.
 func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
-	ctx = withPerson(rpc.WithRequestID(ctx, j.RequestID), j)
+	ctx = withSubmitter(rpc.WithRequestID(ctx, j.RequestID), j)
 	if err := r.markResumed(ctx, j); err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func (r *Runner) finishScans(ctx context.Context) error {
 }
 
 func (r *Runner) finishScan(ctx context.Context, j *state.Job, finishLock chan struct{}) error {
-	ctx = withPerson(rpc.WithRequestID(ctx, j.RequestID), j)
+	ctx = withSubmitter(rpc.WithRequestID(ctx, j.RequestID), j)
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}}
 	run.restoreResults()
 	run.Index = len(j.Ops) - 1

@@ -150,7 +150,7 @@ func auditClosing(r *engine.Run, c closingOption, person string, total int, miss
 		return
 	}
 	e := audit.Event{Act: audit.AccessClosed, Op: c.option, Target: person, After: audit.Values{"closed": strconv.Itoa(total)}}
-	e.Caller = audit.Caller{Actor: r.Job.Actor, Person: r.Job.Person, RequestID: r.Job.RequestID}
+	e.Caller = audit.Caller{Actor: r.Job.Actor, Person: r.Job.Person, RequestID: r.Job.RequestID, Reason: r.Job.Reason}
 	if len(missed) > 0 {
 		e.Outcome = audit.Failed
 		e.After["incomplete"] = strings.Join(engine.LimitNames(missed, engine.MaxNamed), ",")

@@ -27,8 +27,10 @@ type Issued map[string]grants.Serial
 
 // GrantCerts issues certificates for the calling node's services. Their names, key usages and validity
 // come from the cluster state. The issuance is committed before anything is signed, so that every
-// certificate can be revoked. A repeated request gets the same certificates without another commit, and
-// the returned Issued is then nil.
+// certificate can be revoked. A repeated request gets the same certificates without another commit.
+//
+// The returned Issued has the certificates that the caller has to log. It is nil for a repeated request, and
+// from feature level state.LevelHistory on, where every candidate logs them with the command.
 func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRequest) (rpc.GrantCertsReply, Issued, error) {
 	st, n, err := s.grantee(call)
 	if err != nil {
@@ -50,6 +52,9 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 		if err := s.checkEarlierDate(n); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
 		}
+		if st.FeatureLevel >= state.LevelHistory {
+			o.logged = o.listIssuable(st)
+		}
 		if err := s.commitIssue(ctx, call, n, o); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
 		}
@@ -61,7 +66,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 		ders, issued, err = s.sign(n.UUID, o)
 		return err
 	})
-	if repeated {
+	if repeated || len(o.logged) > 0 {
 		issued = nil
 	}
 	return rpc.GrantCertsReply{Certificates: ders, Time: candmap.Stamp(s.now())}, issued, err
@@ -98,7 +103,7 @@ func (s *Server) commitIssue(ctx context.Context, call Call, n *state.Node, o *o
 	if err := o.mayIssue(n, until, now); err != nil {
 		return err
 	}
-	issue := state.GrantIssue{Node: n.UUID, Number: n.NextIssue(), Until: until, Request: o.digest, List: o.listed}
+	issue := state.GrantIssue{Node: n.UUID, Number: n.NextIssue(), Until: until, Request: o.digest, List: o.listed, Grants: o.logged}
 	_, err := s.master.Change(ctx, state.KindGrantIssue, issue, "node "+string(n.Name), call.Request)
 	return err
 }
@@ -110,6 +115,7 @@ type order struct {
 	lines             []orderLine
 	digest            cluster.Digest // digest of the requested grant names and public keys
 	shortest, longest time.Duration  // shortest and longest lifetime of the requested certificates
+	logged            []string       // the grants that the command names; see state.GrantIssue.Grants
 }
 
 type orderLine struct {
@@ -163,6 +169,16 @@ func (o *order) checkAnyIssuable(st *state.State) (err error) {
 		}
 	}
 	return err
+}
+
+// listIssuable returns the names of the requested grants whose certificates can be issued.
+func (o *order) listIssuable(st *state.State) (names []string) {
+	for _, l := range o.lines {
+		if checkIssuable(st, o.list, l.item) == nil {
+			names = append(names, l.item.Name)
+		}
+	}
+	return names
 }
 
 func checkIssuable(st *state.State, list *grants.List, i *grants.Item) error {

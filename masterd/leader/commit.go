@@ -6,14 +6,14 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
+	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-// commitCommand commits a command through raft, and writes to the audit log who requested it and what
-// it changed. If meta.Time is zero, the current time is used.
+// commitCommand commits a command through raft. It writes to the audit log who requested the command and what
+// it changed, unless every candidate does so. If meta.Time is zero, the current time is used.
 func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
 	if meta.Actor == selfActor && changesSigners(body) {
 		if err := l.checkOwnNoded(ctx); err != nil {
@@ -33,7 +33,7 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	if meta.Time.IsZero() {
 		meta.Time = candmap.Stamp(l.now())
 	}
-	meta.Person = audit.CallerOf(ctx).Person
+	meta = addCaller(ctx, meta)
 
 	before := l.cfg.Raft.State()
 	meta.Running = l.running.readTotal(before)
@@ -45,15 +45,12 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 
 	// Do not write a failure to the audit log if masterd will retry the command by itself.
 	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated)
-	if err == nil || !isRepeated {
-		c := committed{before: before, after: l.cfg.Raft.State(), kind: kind, body: body, result: result}
-		for _, e := range c.buildEvents() {
-			e.Caller = audit.Caller{Actor: meta.Actor, Person: meta.Person, Remote: audit.CallerOf(ctx).Remote, RequestID: meta.RequestID}
-			if err != nil {
-				e = e.Of(err)
-			}
-			l.cfg.Audit.Write(e)
-		}
+	switch c := (ops.Commit{Before: before, After: before, Kind: kind, Body: body, Result: result}); {
+	case err == nil && !result.InHistory:
+		c.After = l.cfg.Raft.State()
+		l.auditCommand(c, meta, nil)
+	case err != nil && !isRepeated:
+		l.auditCommand(c, meta, err)
 	}
 	return result, err
 }

@@ -203,37 +203,11 @@ func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, cla
 }
 
 func (h overruledCollector) commitReport(ctx context.Context, r state.OverruledReport) bool {
-	before := h.cfg.Raft.State()
 	meta := state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
-	r.Epoch = before.Recovered.Epoch
+	r.Epoch = h.cfg.Raft.State().Recovered.Epoch
 	_, _, err := h.Change(ctx, state.KindOverruled, r, meta)
-	h.auditReturned(before, h.cfg.Raft.State(), meta)
 	if err != nil && ctx.Err() == nil {
 		h.cfg.Log.Warn("what nodes knew before the recovery is not recorded yet", zap.Error(err))
 	}
 	return err == nil
-}
-
-// auditReturned logs revoked access that a recovery of the cluster has brought back. It compares the
-// two given states, and writes an audit event for each such item that only the newer state records.
-func (l *Leader) auditReturned(before, after *state.State, meta state.Meta) {
-	describe := func(s *state.State, r *state.Returned) [2]string {
-		return [2]string{string(r.Kind.Holder()) + " " + s.NameHolder(r), s.DescribeReturned(r)}
-	}
-
-	known := map[[2]string]bool{}
-	for _, r := range before.ListReturned() {
-		known[describe(before, &r)] = true
-	}
-
-	for _, r := range after.ListReturned() {
-		if text := describe(after, &r); !known[text] {
-			e := audit.Event{Act: audit.AccessReturned, Op: string(r.Kind), Target: text[0], After: audit.Values{"finding": text[1]}}
-			if r.IsSuspended() {
-				e.Act = audit.AccessSuspended
-			}
-			e.Caller = audit.Caller{Actor: meta.Actor, RequestID: meta.RequestID}
-			l.cfg.Audit.Write(e)
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/internal/report/audit"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -26,21 +27,29 @@ type record[C any] struct {
 	// describe, if not nil, adds the target and the changed values to the event e. It must omit
 	// secrets.
 	describe func(e *audit.Event, c Commit, body C)
+	// expand, if not nil, replaces describe for a command that may have several events. It returns at least
+	// one event, each of which is a copy of e with its own target and values.
+	expand func(e audit.Event, c Commit, body C) []audit.Event
 }
 
-// records maps the command kind of each direct (jobless) operation to the function that fills in its
-// audit event.
-var records = map[string]func(*audit.Event, Commit){}
+// records maps the command kind of each direct (jobless) operation to the function that builds its
+// audit events.
+var records = map[string]func(audit.Event, Commit) []audit.Event{}
 
 // attachTo registers r in records, and returns a copy of i with the command kind and audit action of r.
 func (r record[C]) attachTo(i Info) Info {
 	i.Kind = r.kind
 	i.Act = cmp.Or(r.act, audit.ChangeCommitted)
-	records[r.kind] = func(e *audit.Event, c Commit) {
+	records[r.kind] = func(e audit.Event, c Commit) []audit.Event {
 		e.Act = i.Act
-		if body, ok := c.Body.(C); ok && r.describe != nil {
-			r.describe(e, c, body)
+		body, ok := c.Body.(C)
+		if ok && r.expand != nil {
+			return r.expand(e, c, body)
 		}
+		if ok && r.describe != nil {
+			r.describe(&e, c, body)
+		}
+		return []audit.Event{e}
 	}
 	return i
 }
@@ -55,28 +64,48 @@ func (c Commit) IsDeclared() bool {
 	return records[c.Kind] != nil
 }
 
-// BuildEvent returns the audit event for the command, without the caller's identity. If IsDeclared is
-// false, the event describes the command only by its kind. recorded is false if nothing should be
-// logged: for the progress of a job, and for a report on Ganeti that repeats the previous report.
-func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
-	e = audit.Event{Act: audit.ChangeCommitted, Op: c.Kind, Version: c.Result.Version}
+// BuildEvents returns the audit events for the command, without the caller's identity. If IsDeclared is
+// false, its one event describes the command only by its kind. There is no event for the progress of a job,
+// and for a report on Ganeti that repeats the previous report.
+func (c Commit) BuildEvents() []audit.Event {
+	e := audit.Event{Act: audit.ChangeCommitted, Op: c.Kind, Version: c.Result.Version}
 	switch b := c.Body.(type) {
 	case state.JobSubmit:
 		e.Act = audit.JobSubmitted
-		e.Op = strings.Join(b.Summary, ",")
 		e.Target = formatJob(c.Result.JobID)
 		e.After = describeOverrides(b)
+		setSummary(&e, b.Summary)
+		return []audit.Event{e}
 	case state.JobUpdate:
-		return c.describeJobEnd(b), b.Status.Ended()
+		if !b.Status.Ended() {
+			return nil
+		}
+		return []audit.Event{c.describeJobEnd(b)}
 	case state.GanetiReportChange:
-		records[c.Kind](&e, c)
-		return e, !repeatsReport(c.Before, b)
-	default:
-		if describe := records[c.Kind]; describe != nil {
-			describe(&e, c)
+		if repeatsReport(c.Before, b) {
+			return nil
 		}
 	}
-	return e, true
+
+	if build := records[c.Kind]; build != nil {
+		return build(e, c)
+	}
+	return []audit.Event{e}
+}
+
+// setSummary sets e.Op to the summary of a job. If that is too long, e.Op has its beginning, and the value
+// "summary" has the list of all operations.
+func setSummary(e *audit.Event, summary []string) {
+	whole := strings.Join(summary, ",")
+	e.Op = safetext.CutText(whole, audit.MaxText, "")
+	if e.Op == whole {
+		return
+	}
+
+	if e.After == nil {
+		e.After = audit.Values{}
+	}
+	e.After["summary"] = FormatList(summary)
 }
 
 // describeOverrides returns audit values for the safeguards that a submitted job bypasses, or nil if it
@@ -91,7 +120,7 @@ func describeOverrides(c state.JobSubmit) audit.Values {
 func (c Commit) describeJobEnd(b state.JobUpdate) audit.Event {
 	e := audit.Event{Act: audit.JobEnded, Target: formatJob(b.ID)}
 	if j := c.Before.Jobs[b.ID]; j != nil {
-		e.Op = strings.Join(j.Summary, ",")
+		setSummary(&e, j.Summary)
 	}
 	switch b.Status {
 	case state.JobCanceled:

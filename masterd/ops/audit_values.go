@@ -2,9 +2,10 @@ package ops
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
@@ -50,27 +51,68 @@ func listFields(v any) audit.Values {
 	return out
 }
 
-// JoinNodeNames returns the names of the given nodes, separated by commas.
-func JoinNodeNames(s *state.State, ids []cluster.NodeID) (names string) {
-	for _, id := range ids {
-		if names != "" {
-			names += ","
-		}
-		names += string(s.NameOf(id))
-	}
-	return names
+// FormatList returns items as the value of an event, which is a JSON array as text.
+func FormatList(items []string) string {
+	var text strings.Builder
+	enc := json.NewEncoder(&text)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(items) // strings can always be encoded
+	return strings.TrimSuffix(text.String(), "\n")
 }
 
-// indexGrants returns the configured grants by name, which is the form in which the audit log compares
-// them.
-func indexGrants(s *state.State) map[string]grants.Grant {
-	out := map[string]grants.Grant{}
-	if s.Grants != nil {
-		for _, g := range s.Grants.Config.Grants {
-			out[g.Name] = g
+// DiffList records in e how the list with the given name has changed: the value NAME_removed in e.Before, and
+// NAME_added in e.After. If only the order has changed, both lists are recorded whole, under the name itself.
+// e.Before and e.After must not be nil.
+func DiffList(e *audit.Event, name string, before, after []string) {
+	if slices.Equal(before, after) {
+		return
+	}
+
+	removed, added := subtractList(before, after), subtractList(after, before)
+	if len(removed) > 0 {
+		e.Before[name+"_removed"] = FormatList(removed)
+	}
+	if len(added) > 0 {
+		e.After[name+"_added"] = FormatList(added)
+	}
+	if len(removed)+len(added) == 0 {
+		e.Before[name], e.After[name] = FormatList(before), FormatList(after)
+	}
+}
+
+// subtractList returns the items of list that other lacks.
+func subtractList(list, other []string) []string {
+	has := make(map[string]bool, len(other))
+	for _, item := range other {
+		has[item] = true
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return has[item] })
+}
+
+// SpreadTargets returns copies of e whose targets together list the items, joined by separator. A target
+// exceeds audit.MaxText only if it is a single item. Without items, the result is e alone.
+func SpreadTargets(e audit.Event, items []string, separator string) []audit.Event {
+	list := []audit.Event{e}
+	for _, item := range items {
+		switch last := &list[len(list)-1]; {
+		case last.Target == "":
+			last.Target = item
+		case len(last.Target)+len(separator)+len(item) <= audit.MaxText:
+			last.Target += separator + item
+		default:
+			e.Target = item
+			list = append(list, e)
 		}
 	}
-	return out
+	return list
+}
+
+// ListNodeNames returns the names of the given nodes.
+func ListNodeNames(s *state.State, ids []cluster.NodeID) (names []string) {
+	for _, id := range ids {
+		names = append(names, string(s.NameOf(id)))
+	}
+	return names
 }
 
 // describeValue returns the digest that identifies a stored secret or file in the audit log, or nil if

@@ -70,14 +70,32 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (Command, 
 				e.Detail = describeCauses(e, isDismissed)
 			}
 			chosen = append(chosen, e)
-			change.Entries = append(change.Entries, e.String())
 		}
 	}
 
 	if len(change.IDs) == 0 {
 		return Command{}, chosen, nil
 	}
+	change.Entries = describeDismissed(change.IDs, chosen)
 	return RemainingDismiss.MakeCommand(change), chosen, nil
+}
+
+// maxDescription limits the bytes with which the audit log describes one dismissed ID.
+const maxDescription = 1024
+
+// describeDismissed returns a text for each of the IDs. It describes the entries that have the ID, or are caused by it.
+func describeDismissed(ids []string, entries remaining.List) (texts []string) {
+	byID := map[string][]string{}
+	for _, e := range entries {
+		for _, id := range slices.Compact(slices.Concat([]string{e.ID}, e.Causes)) {
+			byID[id] = append(byID[id], e.String())
+		}
+	}
+
+	for _, id := range ids {
+		texts = append(texts, safetext.Shorten(strings.Join(byID[id], "; "), maxDescription))
+	}
+	return texts
 }
 
 // describeCauses returns a detail text for e that covers only the causes for which isDismissed returns

@@ -32,9 +32,12 @@ func TestGanetiInAudit(t *testing.T) {
 	} {
 		before := l.S
 		l.Do(c.kind, c.body)
-		e, recorded := Commit{Before: before, After: l.S, Kind: c.kind, Body: c.body}.BuildEvent()
-		if got := fmt.Sprintf("%s|%v|%v", e.Target, e.Before, e.After); recorded != (c.want != "") || recorded && got != c.want {
-			t.Errorf("%s: %s, recorded: %v; want %q", c.kind, got, recorded, c.want)
+		got := ""
+		for _, e := range (Commit{Before: before, After: l.S, Kind: c.kind, Body: c.body}).BuildEvents() {
+			got += fmt.Sprintf("%s|%v|%v", e.Target, e.Before, e.After)
+		}
+		if got != c.want {
+			t.Errorf("%s: %q, want %q", c.kind, got, c.want)
 		}
 	}
 }

@@ -40,28 +40,14 @@ var (
 		},
 	}
 
-	dismissalRecord = record[state.RemainingDismiss]{
-		kind: state.KindRemainingDismiss,
-		describe: func(e *audit.Event, _ Commit, b state.RemainingDismiss) {
-			e.Target = strings.Join(b.IDs, ",")
-			e.Before = audit.Values{}
-			for i, text := range b.Entries[:min(len(b.Entries), len(b.IDs))] {
-				e.Before[b.IDs[i]] = text
-			}
-		},
-	}
+	dismissalRecord = record[state.RemainingDismiss]{kind: state.KindRemainingDismiss, expand: describeDismissal}
 
-	grantsRecord = record[state.GrantsChange]{
-		kind: state.KindGrants,
-		describe: func(e *audit.Event, c Commit, _ state.GrantsChange) {
-			e.Before, e.After = DiffFields(indexGrants(c.Before), indexGrants(c.After))
-		},
-	}
+	grantsRecord = record[state.GrantsChange]{kind: state.KindGrants, expand: describeGrants}
 
 	confirmationRecord = record[state.GrantsConfirm]{
 		kind: state.KindGrantsConfirm,
-		describe: func(e *audit.Event, c Commit, b state.GrantsConfirm) {
-			e.Target = JoinNodeNames(c.Before, b.Nodes)
+		expand: func(e audit.Event, c Commit, b state.GrantsConfirm) []audit.Event {
+			return SpreadTargets(e, ListNodeNames(c.Before, b.Nodes), ",")
 		},
 	}
 
@@ -86,7 +72,10 @@ var (
 				nodes = append(nodes, due.Node)
 			}
 			e.Target = b.Unit
-			e.After = audit.Values{"nodes": JoinNodeNames(c.Before, nodes), "ignored": JoinNodeNames(c.Before, b.Override.Ignored)}
+			e.After = audit.Values{
+				"nodes":   strings.Join(ListNodeNames(c.Before, nodes), ","),
+				"ignored": strings.Join(ListNodeNames(c.Before, b.Override.Ignored), ","),
+			}
 		},
 	}
 
@@ -104,7 +93,18 @@ var (
 		},
 	}
 
-	drainRecord = record[state.ClusterChange]{kind: state.KindClusterChange}
+	drainRecord = record[state.ClusterChange]{
+		kind: state.KindClusterChange,
+		describe: func(e *audit.Event, c Commit, _ state.ClusterChange) {
+			type audited struct {
+				Name    cluster.Name `json:"name"`
+				Drained bool         `json:"queue_drained"`
+			}
+			was, is := c.Before, c.After
+			e.Before, e.After = DiffFields(audited{was.Cluster.Name, was.QueueDrained}, audited{is.Cluster.Name, is.QueueDrained})
+			DiffList(e, "tags", was.Cluster.Tags, is.Cluster.Tags)
+		},
+	}
 
 	archiveRecord = record[state.JobArchive]{kind: state.KindJobArchive}
 
@@ -125,3 +125,23 @@ var (
 		},
 	}
 )
+
+// describeDismissal returns the events of a dismissal. Each has some IDs as its target, and describes these IDs in
+// its values.
+func describeDismissal(e audit.Event, _ Commit, b state.RemainingDismiss) []audit.Event {
+	texts := map[string]string{}
+	for i, text := range b.Entries[:min(len(b.Entries), len(b.IDs))] {
+		texts[b.IDs[i]] = text
+	}
+
+	list := SpreadTargets(e, b.IDs, ",")
+	for i := range list {
+		list[i].Before = audit.Values{}
+		for id := range strings.SplitSeq(list[i].Target, ",") {
+			if texts[id] != "" {
+				list[i].Before[id] = texts[id]
+			}
+		}
+	}
+	return list
+}

@@ -39,8 +39,9 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 	}
 	for kind, c := range cases {
 		commit := Commit{Before: s, After: s, Kind: kind, Body: c.body}
-		e, ok := commit.BuildEvent()
-		if got := fmt.Sprintf("%s|%s|%s|%v|%v", e.Act, e.Op, e.Target, e.Before, e.After); !ok || !commit.IsDeclared() || got != c.want {
+		list := commit.BuildEvents()
+		e := list[0]
+		if got := fmt.Sprintf("%s|%s|%s|%v|%v", e.Act, e.Op, e.Target, e.Before, e.After); len(list) != 1 || !commit.IsDeclared() || got != c.want {
 			t.Errorf("%s: %s, want %s", kind, got, c.want)
 		}
 	}

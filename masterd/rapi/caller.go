@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
 
@@ -54,8 +55,14 @@ func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, err
 	if err != nil {
 		return r, err
 	}
-	ctx := audit.WithCaller(r.Context(), audit.Caller{Actor: c.Actor, Person: c.Person, Remote: audit.CallerOf(r.Context()).Remote})
+
+	audited := audit.Caller{Actor: c.Actor, Person: c.Person, Remote: audit.CallerOf(r.Context()).Remote, Reason: readReason(r)}
+	if _, isLocal := rpc.LocalUID(r.Context()); !isLocal {
+		audited.Remote = r.RemoteAddr
+	}
+	ctx := audit.WithCaller(r.Context(), audited)
 	r = r.WithContext(context.WithValue(ctx, callerKey{}, c))
+
 	// Requests from "rolekey ganeti sync" have their own rules, which checkCaller applies later.
 	if !c.Permission.Allows(needed) && !c.isGanetiSync() {
 		return r, refusePermission(c, needed)
@@ -65,7 +72,15 @@ func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, err
 
 // describeCaller returns the caller for the audit log.
 func describeCaller(r *http.Request, request string) audit.Caller {
-	return audit.Caller{Actor: nameActor(r), Person: getCaller(r).Person, Remote: r.RemoteAddr, RequestID: request}
+	return audit.Caller{Actor: nameActor(r), Person: getCaller(r).Person, Remote: r.RemoteAddr, RequestID: request, Reason: audit.CallerOf(r.Context()).Reason}
+}
+
+// readReason returns the reason that the caller has given for r, or "".
+func readReason(r *http.Request) string {
+	if r.URL.RawQuery == "" {
+		return ""
+	}
+	return wire.CutReason(r.URL.Query().Get(wire.ReasonParameter))
 }
 
 // nameActor returns the name under which jobs and the audit log record the caller of r.

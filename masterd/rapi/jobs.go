@@ -93,6 +93,9 @@ func jobHead(j *state.Job) wire.JobHead {
 	if j.Person != "" {
 		out.Person = &j.Person
 	}
+	if j.Reason != "" {
+		out.Reason = &j.Reason
+	}
 	if j.Error != "" {
 		out.Error = &j.Error
 	}

@@ -1840,6 +1840,7 @@ components:
         error: {type: string, nullable: true}
         actor: {type: string}
         person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
+        reason: {type: string, nullable: true, description: "The query parameter reason of the request that submitted it, cut to 256 bytes. Only for the permission admin."}
         request_id: {type: string}
         oplog: {type: array, items: {type: array, items: {$ref: "#/components/schemas/LogEntry"}}}
         opresult: {type: array, items: {nullable: true}}
@@ -1864,6 +1865,7 @@ components:
         error: {type: string, nullable: true}
         actor: {type: string}
         person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
+        reason: {type: string, nullable: true, description: "The query parameter reason of the request that submitted it, cut to 256 bytes. Only for the permission admin."}
         request_id: {type: string}
     Map:
       description: "Map is the candidate map, and how far it has spread."

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"rolekey/masterd/rapi/wire"
 )
 
 // The query parameters of changes that are not flags. Each may be given several times.
@@ -15,9 +17,9 @@ var (
 	paramNoPromote = parameter{"no-promote"}
 )
 
-// ignoredParameters are accepted with every request and have no effect. Ganeti's client sends "reason"
-// with nearly all requests.
-var ignoredParameters = slices.Concat(parameter{"reason"}, flagLock)
+// commonParameters are accepted with every request. The reason goes to the job and the audit log, and
+// flagLock has no effect.
+var commonParameters = slices.Concat(parameter{wire.ReasonParameter}, flagLock)
 
 // input declares the parts of a request that a route's handler uses. A request with any other part is
 // refused, because the change would not be the one that the caller asked for.
@@ -55,7 +57,7 @@ func (in *input) checkRequest(r *http.Request, body []byte) error {
 	}
 
 	// Every route can do what dry-run=0 asks for.
-	accepted := slices.Concat(slices.Concat(in.query...), ignoredParameters)
+	accepted := slices.Concat(slices.Concat(in.query...), commonParameters)
 	if !hasFlag(r, flagDryRun) {
 		accepted = append(accepted, flagDryRun...)
 	}

@@ -18,6 +18,8 @@ type Meta struct {
 	Time      time.Time // current time by the leader's clock
 	Actor     string
 	Person    string // the person acting as Actor; empty if unknown
+	Address   string // where the request came from; may be empty
+	Reason    string // the caller's reason for the request; may be empty
 	RequestID string
 
 	// Running is the total time for which the cluster has had a master; see RunningTime.Total. Zero
@@ -33,6 +35,10 @@ type Result struct {
 	JobID      int64           // ID of the job that was submitted or updated
 	Node       cluster.NodeID  // the node that was changed or admitted
 	Superseded []cluster.UUID  // IDs of the join tokens that a new token has replaced
+
+	// InHistory is true if the command has succeeded and the cluster is then at LevelHistory or above. Every
+	// candidate logs the events of such a command.
+	InHistory bool
 }
 
 // Propose builds a command of the given kind for the state s, including the candidate map that results
@@ -42,8 +48,11 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 		return Command{}, err
 	}
 
-	if c, ok := body.(JobSubmit); ok {
+	switch c := body.(type) {
+	case JobSubmit:
 		body = c.fitted(s, meta.Person)
+	case RemainingDismiss:
+		body = c.fitEntries(s)
 	}
 	raw, err := encodeBody(kind, body)
 	if err != nil {
@@ -61,6 +70,9 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	if s.FeatureLevel >= clocks.Level {
 		c.Running = meta.Running
 	}
+	if s.FeatureLevel >= LevelHistory {
+		c.setOrigin(meta)
+	}
 
 	d, cerr := s.step(c)
 	if cerr != nil {
@@ -68,7 +80,7 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	}
 
 	c.Map = d.payload
-	if _, err := EncodeCommand(c); err != nil {
+	if err := c.fitOrigin(); err != nil {
 		return Command{}, asError(err)
 	}
 	return c, nil
@@ -77,15 +89,24 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 // Apply returns the state after a command from the log entry with this index and term. If
 // the command is refused, the state does not change, and the result contains the error.
 func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
+	change := s.ApplyEntry(c, index, term)
+	return change.After, change.Result
+}
+
+// ApplyEntry is like Apply, but returns all that the audit log needs to know of the command.
+func (s *State) ApplyEntry(c Command, index, term uint64) Change {
+	change := Change{Before: s, After: s, Command: c, Index: index}
 	d, err := s.step(c)
 	if err != nil {
-		return s, Result{Err: err}
+		change.Result.Err = err
+		return change
 	}
 
 	if !bytes.Equal(c.Map, d.payload) {
-		return s, Result{Err: cluster.Errorf(cluster.CodeConflict,
+		change.Result.Err = cluster.Errorf(cluster.CodeConflict,
 			"%s at index %d was made for another state: it carries a map of %d bytes, this state yields one of %d",
-			c.Kind, index, len(c.Map), len(d.payload)).WithHint("Another change came first. Try again.")}
+			c.Kind, index, len(c.Map), len(d.payload)).WithHint("Another change came first. Try again.")
+		return change
 	}
 
 	if d.next != nil {
@@ -100,7 +121,12 @@ func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
 	if c.Kind == KindSetMaster || c.Kind == KindGenesis {
 		d.State.MasterTerm = term
 	}
-	return d.State, d.res
+
+	d.res.InHistory = d.FeatureLevel >= LevelHistory
+	change.After = d.State
+	change.Result = d.res
+	change.body = d.body
+	return change
 }
 
 // step applies a command to a copy of the state and derives the new map.
@@ -119,9 +145,12 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	if err := s.checkCommandLevel(b); err != nil {
 		return nil, asError(fmt.Errorf("%s: %w", c.Kind, err))
 	}
+	if c.hasOrigin() && s.FeatureLevel < LevelHistory {
+		return nil, conflict("%s: its person, address and reason need feature level %d", c.Kind, LevelHistory)
+	}
 
 	copied := *s
-	d := &draft{State: &copied, now: c.Time, actor: c.Actor, requestID: c.RequestID}
+	d := &draft{State: &copied, body: b, now: c.Time, actor: c.Actor, requestID: c.RequestID, reason: c.Reason}
 	d.advanceRunningTime(c.Running)
 	d.limitCompletions()
 	if err := b.apply(d); err != nil {
@@ -147,8 +176,10 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 // must be copied before it is changed.
 type draft struct {
 	*State
+	body             body // the command's body; nil in a recovery
 	now              time.Time
 	actor, requestID string
+	reason           string
 	ownNodes         bool // Nodes has been copied, and may be modified
 	ownsGrants       bool // Grants has been copied, and may be modified
 	remote           bool // the change is treated as a request over the remote API

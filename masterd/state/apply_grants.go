@@ -282,6 +282,10 @@ type GrantIssue struct {
 	Until   time.Time      `json:"until"`   // when the last of the certificates expires
 	Request cluster.Digest `json:"request"` // digest of the node's request
 	List    cluster.Digest `json:"list"`    // digest of the node's grants, which must still be current
+
+	// Grants names the grants whose certificates are in the batch, for the audit log. It needs feature level
+	// LevelHistory.
+	Grants []string `json:"grants,omitempty"`
 }
 
 // Limits on the record of the service certificates that were issued to one node.

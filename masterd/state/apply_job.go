@@ -35,6 +35,7 @@ func (c *JobSubmit) apply(d *draft) error {
 		Received:    d.now,
 		Actor:       d.actor,
 		Person:      c.Person,
+		Reason:      d.reason,
 		RequestID:   d.requestID,
 		Step:        c.Step,
 		Data:        c.Data,

@@ -26,6 +26,11 @@ type Command struct {
 	Body      json.RawMessage // canonical JSON; may contain secrets
 	Map       []byte          // payload of the resulting map; empty if the map does not change
 	Running   time.Duration   // how long the cluster has had a master; see RunningTime.Total
+
+	// The following fields are empty below feature level LevelHistory.
+	Person  string // the person who acted as Actor; empty if unknown
+	Address string // where the request came from; empty for root on the master
+	Reason  string // why the request was made, in the caller's own words
 }
 
 // wireCommand is the encoded form of Command.
@@ -38,6 +43,9 @@ type wireCommand struct {
 	Body      json.RawMessage `json:"body"`
 	Map       []byte          `json:"map"`
 	Running   time.Duration   `json:"running,omitempty"`
+	Person    string          `json:"person,omitempty"`
+	Address   string          `json:"address,omitempty"`
+	Reason    string          `json:"reason,omitempty"`
 }
 
 // Format implements fmt.Formatter. It omits the body, which may contain secrets.
@@ -102,6 +110,8 @@ func (c Command) checkHead() error {
 		return fmt.Errorf("command version %d: %w", c.V, ErrUnknownCommand)
 	case len(c.Actor) > MaxActor || len(c.RequestID) > MaxRequestID:
 		return cluster.Errorf(cluster.CodeTooLarge, "command %.40q: actor or request id too long", c.Kind)
+	case len(c.Person) > MaxActor || len(c.Address) > MaxActor || len(c.Reason) > MaxReason:
+		return cluster.Errorf(cluster.CodeTooLarge, "command %.40q: person, address or reason too long", c.Kind)
 	case !validTime(c.Time):
 		return cluster.Errorf(cluster.CodeBadFormat, "command %.40q: time %s is not UTC in whole milliseconds of this era", c.Kind, c.Time)
 	}

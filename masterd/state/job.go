@@ -80,6 +80,9 @@ type Job struct {
 	Unreachable []Unreachable   `json:"unreachable"`
 	Error       string          `json:"error"`
 
+	// Reason is the text that the caller gave for the job. It is recorded from feature level LevelHistory on.
+	Reason string `json:"reason,omitempty"`
+
 	// Remaining lists the access that the job revoked and that may still work. Read it with
 	// ListRemaining, because the field is used only from feature level LevelVerbatim on.
 	Remaining remaining.List `json:"remaining,omitempty"`

@@ -167,7 +167,12 @@ func (c *LockChange) level() int { return LevelPeople }
 
 func (c *grantValueWire) level() int { return LevelGrants }
 
-func (c *GrantIssue) level() int { return LevelGrants }
+func (c *GrantIssue) level() int {
+	if len(c.Grants) > 0 {
+		return LevelHistory
+	}
+	return LevelGrants
+}
 
 func (c *GrantsConfirm) level() int { return LevelGrants }
 

@@ -53,6 +53,7 @@ const (
 	MaxError       = 4 << 10
 	MaxActor       = 256
 	MaxRequestID   = 128
+	MaxReason      = 256
 )
 
 // The range of valid times. A time outside it is taken to come from a broken clock.

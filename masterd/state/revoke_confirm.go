@@ -3,6 +3,7 @@ package state
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -164,11 +165,40 @@ func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) erro
 type RemainingDismiss struct {
 	IDs []string `json:"ids"`
 
-	// Entries describes the dismissed entries for the audit log. It is not replicated.
-	Entries []string `json:"-"`
+	// Entries describes for the audit log what each of the IDs stands for, and may be shorter than IDs. It is
+	// replicated from feature level LevelHistory on.
+	Entries []string `json:"entries,omitempty"`
 }
 
-func (c *RemainingDismiss) level() int { return LevelVerbatim }
+func (c *RemainingDismiss) level() int {
+	if len(c.Entries) > 0 {
+		return LevelHistory
+	}
+	return LevelVerbatim
+}
+
+// fitEntries returns c with the descriptions that a command for s can carry. It leaves out those for which the
+// command has no room, so that no dismissal is refused because of them.
+func (c RemainingDismiss) fitEntries(s *State) RemainingDismiss {
+	out := RemainingDismiss{IDs: c.IDs}
+	if s.FeatureLevel < LevelHistory {
+		return out
+	}
+
+	const headRoom = 16 << 10 // for the other members of the command
+	ids, _ := marshal(c.IDs)  // strings can always be encoded
+	room := MaxCommand - headRoom - len(ids)
+	for _, text := range c.Entries {
+		text = strings.ToValidUTF8(text, "")
+		encoded, _ := marshal(text)
+		room -= len(encoded) + len(",")
+		if room < 0 {
+			break
+		}
+		out.Entries = append(out.Entries, text)
+	}
+	return out
+}
 
 func (c *RemainingDismiss) apply(d *draft) error {
 	if len(c.IDs) == 0 || len(c.IDs) > maxDismissals || slices.ContainsFunc(c.IDs, func(id string) bool { return id == "" || len(id) > maxEntryID }) {

@@ -36,6 +36,9 @@ var actSentences = map[audit.Act]string{
 	// causes some.
 	audit.RPCRefused: routine, audit.SignRefused: routine, audit.LinesLeftOut: routine,
 
+	// These events only tell a search what this node's log covers.
+	audit.ChangesSkipped: routine, audit.LogContinued: routine,
+
 	audit.RPCServed: routine, audit.JoinTokenSpent: routine,
 	audit.GrantsIssued: routine, audit.CertificateRenewed: routine,
 }

@@ -26,10 +26,9 @@ type auditLine struct {
 // leaves out routine work. The parameter self is this node's name.
 func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Event {
 	out := []Event{}
-	for _, text := range slices.Backward(lines) {
-		var line auditLine
-		if len(out) == mostEvents || json.Unmarshal(text, &line) != nil {
-			continue
+	for _, line := range decodeLines(lines) {
+		if len(out) == mostEvents {
+			break
 		}
 
 		line.Change = line.describeChange()
@@ -49,6 +48,21 @@ func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Ev
 		}
 	}
 	return out
+}
+
+// decodeLines returns the readable lines, newest first. It sorts them, because a candidate that catches up
+// logs old changes after newer lines.
+func decodeLines(lines []json.RawMessage) (list []auditLine) {
+	for _, text := range slices.Backward(lines) {
+		var line auditLine
+		if json.Unmarshal(text, &line) == nil {
+			list = append(list, line)
+		}
+	}
+
+	// A change has its time only in whole milliseconds.
+	slices.SortStableFunc(list, func(a, b auditLine) int { return cmp.Compare(b.Time.UnixMilli(), a.Time.UnixMilli()) })
+	return list
 }
 
 // describeChange returns "added", "changed" or "removed" if the line is about a person or a user of the

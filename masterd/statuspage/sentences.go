@@ -149,7 +149,8 @@ func (l *auditLine) chooseChangeSentence() string {
 // refineAction returns a more specific verb phrase than the default for this kind of command, such as
 // "demote {target}", based on the line's old and new values. It returns "" if there is none.
 func (l *auditLine) refineAction(kind string) string {
-	verb := map[string]string{"added": "add", "removed": "remove"}[l.Change]
+	verbs := map[string]string{"added": "add", "removed": "remove"}
+	verb := verbs[l.Change]
 	switch {
 	case kind == state.KindAdmin && verb != "":
 		return verb + " {target}"
@@ -164,6 +165,8 @@ func (l *auditLine) refineAction(kind string) string {
 		return "rename {target} to {name}"
 	case kind == state.KindNodeAddress:
 		return "change the address of {target}"
+	case kind == state.KindGrants && l.Target != "":
+		return cmp.Or(verbs[l.After["grant"]], "change") + " the grant {target}"
 	case kind == state.KindNodeChange:
 		return l.refineNodeAction()
 	}
@@ -184,7 +187,7 @@ func (l *auditLine) refineNodeAction() string {
 		return "stop draining {target}"
 	case is == cluster.RoleRegular.String():
 		return "demote {target}"
-	case l.Before["tags"] != l.After["tags"]:
+	case l.Before["tags"] != l.After["tags"] || l.Before["tags_removed"]+l.After["tags_added"] != "":
 		return "change the tags of {target}"
 	}
 	return ""

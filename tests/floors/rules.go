@@ -85,7 +85,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "API",
-			packages: []string{"masterd/ops", "masterd/rapi/...", "masterd/statuspage"},
+			packages: []string{"masterd/history", "masterd/ops", "masterd/rapi/...", "masterd/statuspage"},
 			why:      "the API checks requests and stores jobs, and does not run them",
 		},
 		{

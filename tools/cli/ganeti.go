@@ -39,7 +39,7 @@ const (
 )
 
 var ganetiOptions = []ganetiOption{
-	{names: "debug/d reason="},
+	{names: "debug/d"},
 	{names: "priority=", where: "node add,node modify,node remove,node add-tags,node remove-tags,cluster add-tags," +
 		"cluster remove-tags,cluster search-tags,cluster modify,cluster redist-conf,cluster verify"},
 

@@ -91,6 +91,7 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 
 	if !cmd.HasSubCommands() {
 		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
+		a.run.AddReasonFlag(cmd)
 		addGanetiOptions(cmd)
 		core.AddCompletion(&a.run, cmd)
 		return

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -40,6 +42,8 @@ type Client struct {
 	ShowWait func(what string) (stop func())
 	// AsGanetiSync marks all requests with wire.GanetiSyncHeader.
 	AsGanetiSync bool
+	// Reason says why the user makes the changes. The master puts it into jobs and the audit log.
+	Reason string
 
 	http     http.Client
 	baseMu   sync.Mutex  // guards base
@@ -203,7 +207,11 @@ func (c *Client) encodeRequest(ctx context.Context, server string, r *Request) (
 		body = bytes.NewReader(text)
 	}
 
-	q, err := http.NewRequestWithContext(ctx, r.Method, server+r.Path, body)
+	path := r.Path
+	if r.Method != http.MethodGet {
+		path = c.AddReason(path)
+	}
+	q, err := http.NewRequestWithContext(ctx, r.Method, server+path, body)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
@@ -226,6 +234,20 @@ func (c *Client) encodeRequest(ctx context.Context, server string, r *Request) (
 	}
 
 	return q, nil
+}
+
+// AddReason returns path with Reason in its query, unless Reason is empty. A master of the previous release accepts
+// and ignores that parameter.
+func (c *Client) AddReason(path string) string {
+	if c.Reason == "" {
+		return path
+	}
+
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	return path + separator + wire.ReasonParameter + "=" + url.QueryEscape(wire.CutReason(c.Reason))
 }
 
 // Request is one call of RAPI, which may take several attempts.

@@ -27,7 +27,7 @@ func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, 
 	defer masterd.Close()
 
 	err = Retry(ctx, func(bool) error {
-		if err := masterd.Do(ctx, http.MethodPost, rpc.LocalFailover, rpc.FailoverRequest{To: to}, &r); err != nil {
+		if err := masterd.Do(ctx, http.MethodPost, c.AddReason(rpc.LocalFailover), rpc.FailoverRequest{To: to}, &r); err != nil {
 			return c.ExplainLocalError(ctx, err)
 		}
 		return nil

@@ -185,6 +185,10 @@ type JobHead struct {
 	// Person is the name of the person whose SSH session or certificate submitted the job. It is nil if
 	// the person is unknown or the caller may not see the name.
 	Person *string `json:"person"`
+
+	// Reason is the text that the submitter gave as the reason for the job. It is nil if there is none, or if
+	// the caller lacks the admin permission.
+	Reason *string `json:"reason"`
 }
 
 // Job is a job with its logs and results.

@@ -29,6 +29,7 @@ type App struct {
 	Root   string
 	Remote remoteFlags
 	AsJSON bool
+	reason string // the value of --reason
 
 	// IgnoresYes is set if the user gave -y, but the option has no effect. The command's questions are
 	// then safety checks, and -y does not answer those.
@@ -50,6 +51,13 @@ type App struct {
 func (a *App) AddJSONFlag(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&a.AsJSON, "json", false, "print the result as JSON")
 	return cmd
+}
+
+// AddReasonFlag adds the flag --reason to a command. Every command has the flag, so the manual describes it once,
+// and the command's own help omits it.
+func (a *App) AddReasonFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.reason, "reason", "", "why you make the change, for the job and the audit log")
+	cmd.Flags().Lookup("reason").Hidden = true
 }
 
 // preferUpgrade replaces an "unavailable" or "no map" error with one that asks for an upgrade, if the

@@ -77,6 +77,7 @@ func (a *App) CreateClient() error {
 		return err
 	}
 	a.Client.ShowWait = a.ShowWait
+	a.Client.Reason = a.reason
 	return nil
 }
 

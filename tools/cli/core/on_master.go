@@ -39,6 +39,7 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
 		a.Client = client.NewTunneled(a.Client.Layout, refusingTunnel, nil)
+		a.Client.Reason = a.reason
 	case need == finding.NeedMasterShell && a.Client.FollowsMaster():
 		return console.UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}

@@ -38,6 +38,7 @@ type Report struct {
 	End         *time.Time         `json:"end"`
 	Actor       string             `json:"actor"`
 	Person      *string            `json:"person"`
+	Reason      *string            `json:"reason"`
 	RequestID   string             `json:"request_id"`
 }
 
@@ -62,6 +63,7 @@ func BuildReport(j wire.Job) Report {
 		Log:         []logLine{},
 		Actor:       j.Actor,
 		Person:      j.Person,
+		Reason:      j.Reason,
 		RequestID:   j.RequestID,
 	}
 
@@ -158,6 +160,9 @@ func (r Report) ListItems(a *core.App) []console.Item {
 	out = append(out, console.Item{Key: "Submitted by", Value: r.Actor})
 	if r.Person != nil {
 		out = append(out, console.Item{Key: "Person", Value: *r.Person})
+	}
+	if r.Reason != nil {
+		out = append(out, console.Item{Key: "Reason", Value: *r.Reason})
 	}
 	out = append(out, console.Item{Key: "Request", Value: r.RequestID})
 	if r.Error != nil {

@@ -43,6 +43,9 @@ func (r Report) listOverview() []console.Item {
 	}
 	out = append(out, console.Item{Key: "submitted", Value: console.FormatTimeOr(r.Received, "not known")},
 		console.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
+	if r.Reason != nil {
+		out = append(out, console.Item{Key: "reason", Value: *r.Reason})
+	}
 
 	switch {
 	case r.Start != nil && r.End != nil:

@@ -25,7 +25,7 @@ func enrollTPM(ctx context.Context, a *core.App) error {
 	}
 	defer revoke()
 
-	if err := callMasterd(ctx, a, http.MethodPost, rpc.LocalEnrollTPM, struct{}{}, nil); err != nil {
+	if err := callMasterd(ctx, a, http.MethodPost, a.Client.AddReason(rpc.LocalEnrollTPM), struct{}{}, nil); err != nil {
 		return err
 	}
 	a.PrintData("enrolled: the TPM has decrypted the lock key on trial, and unlocks this node after a reboot")

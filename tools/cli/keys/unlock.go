@@ -94,7 +94,7 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 	defer clear(key)
 
 	var reply rpc.UnlockReply
-	if err := callMasterd(ctx, a, http.MethodPost, rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, &reply); err != nil {
+	if err := callMasterd(ctx, a, http.MethodPost, a.Client.AddReason(rpc.LocalUnlock), rpc.UnlockRequest{Key: key}, &reply); err != nil {
 		return err
 	}
 

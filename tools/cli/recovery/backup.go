@@ -88,7 +88,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 		c := a.Client.NewMasterdClient()
 		defer c.Close()
 		defer a.ShowWait("the master daemon")()
-		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to.ListTexts()}, &about, w)
+		return c.Stream(ctx, http.MethodPost, a.Client.AddReason(rpc.LocalBackup), rpc.BackupRequest{Recipients: to.ListTexts()}, &about, w)
 	}
 
 	if path == "-" {

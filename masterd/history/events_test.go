@@ -1,4 +1,4 @@
-package leader
+package history
 
 import (
 	"encoding/json"
@@ -16,6 +16,19 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
+// buildFirst returns the first event of c. ok is false if c has none.
+func buildFirst(t *testing.T, c ops.Commit) (e audit.Event, ok bool) {
+	t.Helper()
+	list, err := BuildEvents(c, audit.Caller{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(list) == 0 {
+		return e, false
+	}
+	return list[0], true
+}
+
 // TestCommittedEvents checks what the audit says of commands.
 func TestCommittedEvents(t *testing.T) {
 	n := &state.Node{UUID: cluster.NewUUID(), Name: "node2.example.com", Flags: cluster.Flags{MasterCandidate: true, MasterCapable: true}, Voter: true}
@@ -28,47 +41,47 @@ func TestCommittedEvents(t *testing.T) {
 		return &state.State{Admins: []state.Admin{{Name: "dana", Scope: &state.Scope{Tags: tags}}}}
 	}
 	for name, c := range map[string]struct {
-		in      committed
+		in      ops.Commit
 		want    audit.Event
 		silent  bool
 		was, is audit.Values
 	}{
 		"demotion": {
-			in:   committed{before: before, after: after, kind: state.KindNodeChange, body: state.NodeChange{Node: n.UUID}},
+			in:   ops.Commit{Before: before, After: after, Kind: state.KindNodeChange, Body: state.NodeChange{Node: n.UUID}},
 			want: audit.Event{Act: audit.ChangeCommitted, Op: "node-change", Target: "node2.example.com"},
 			was:  audit.Values{"role": "master-candidate", "master_candidate": "true", "voter": "true"},
 			is:   audit.Values{"role": "regular", "master_candidate": "false", "voter": "false"},
 		},
 		"removal": {
-			in:   committed{before: before, after: none, kind: state.KindNodeRemove, body: state.NodeRemove{Node: n.UUID}},
+			in:   ops.Commit{Before: before, After: none, Kind: state.KindNodeRemove, Body: state.NodeRemove{Node: n.UUID}},
 			want: audit.Event{Act: audit.ChangeCommitted, Op: "node-remove", Target: "node2.example.com"},
 			was:  audit.Values{"role": "master-candidate", "name": "node2.example.com"},
 		},
 		"scope": {
-			in:   committed{before: scoped("db"), after: scoped("db", "web"), kind: state.KindAdmin, body: state.AdminChange{Name: "dana"}},
+			in:   ops.Commit{Before: scoped("db"), After: scoped("db", "web"), Kind: state.KindAdmin, Body: state.AdminChange{Name: "dana"}},
 			want: audit.Event{Act: audit.ChangeCommitted, Op: "admin", Target: "dana"},
 			was:  audit.Values{"on": "tag:db"}, is: audit.Values{"on": "tag:db,tag:web"},
 		},
 		"voters": {
-			in:   committed{before: before, after: after, kind: state.KindSetVoters, body: state.SetVoters{}},
+			in:   ops.Commit{Before: before, After: after, Kind: state.KindSetVoters, Body: state.SetVoters{}},
 			want: audit.Event{Act: audit.ChangeCommitted, Op: "set-voters"},
 			was:  audit.Values{"voters": "node2.example.com"}, is: audit.Values{"voters": ""},
 		},
 		"submitted": {
-			in:   committed{before: before, after: after, body: state.JobSubmit{Summary: []string{"A", "B"}}, result: state.Result{JobID: 8}},
+			in:   ops.Commit{Before: before, After: after, Body: state.JobSubmit{Summary: []string{"A", "B"}}, Result: state.Result{JobID: 8}},
 			want: audit.Event{Act: audit.JobSubmitted, Op: "A,B", Target: "job 8"},
 		},
 		"ended": {
-			in:   committed{before: before, after: after, body: state.JobUpdate{ID: 7, Status: state.JobError}},
+			in:   ops.Commit{Before: before, After: after, Body: state.JobUpdate{ID: 7, Status: state.JobError}},
 			want: audit.Event{Act: audit.JobEnded, Outcome: audit.Failed, Op: "NODE_REMOVE(x)", Target: "job 7"},
 		},
 		"canceled": {
-			in:   committed{before: before, after: after, body: state.JobUpdate{ID: 7, Status: state.JobCanceled}},
+			in:   ops.Commit{Before: before, After: after, Body: state.JobUpdate{ID: 7, Status: state.JobCanceled}},
 			want: audit.Event{Act: audit.JobCanceled, Op: "NODE_REMOVE(x)", Target: "job 7"},
 		},
-		"progress": {in: committed{before: before, after: after, body: state.JobUpdate{ID: 7}}, silent: true},
+		"progress": {in: ops.Commit{Before: before, After: after, Body: state.JobUpdate{ID: 7}}, silent: true},
 	} {
-		e, ok := c.in.buildEvent()
+		e, ok := buildFirst(t, c.in)
 		if ok == c.silent {
 			t.Errorf("%s: written %v", name, ok)
 		}
@@ -91,7 +104,7 @@ func TestCommittedEvents(t *testing.T) {
 // The commands that hold secrets show none of them.
 func TestCommittedEventsHoldNoSecrets(t *testing.T) {
 	l := statetest.New(t)
-	e, _ := committed{before: l.S, after: l.S, kind: state.KindGossipChange, body: state.GossipChange{Key: cluster.NewSecret([]byte("gossip secret"))}}.buildEvent()
+	e, _ := buildFirst(t, ops.Commit{Before: l.S, After: l.S, Kind: state.KindGossipChange, Body: state.GossipChange{Key: cluster.NewSecret([]byte("gossip secret"))}})
 	if len(e.Before)+len(e.After) != 0 || e.Target != "" {
 		t.Errorf("a change of the gossip key shows %+v", e)
 	}
@@ -105,7 +118,7 @@ func TestGrantsInAudit(t *testing.T) {
 		t.Helper()
 		before := l.S
 		l.Do(kind, body)
-		e, _ := committed{before: before, after: l.S, kind: kind, body: body}.buildEvent()
+		e, _ := buildFirst(t, ops.Commit{Before: before, After: l.S, Kind: kind, Body: body})
 		if text, err := json.Marshal(e); err != nil || strings.Contains(string(text), "hunter2") || strings.Contains(string(text), "aHVudGVyM") {
 			t.Errorf("%v: %s", err, text)
 		}
@@ -113,7 +126,7 @@ func TestGrantsInAudit(t *testing.T) {
 	}
 	config := grants.Config{Grants: []grants.Grant{{Name: "token", To: []string{"all"}, Secret: "a"}}}
 	e := event(state.KindGrants, state.GrantsChange{Text: "text", Config: config, Was: cluster.DigestOf(nil)})
-	if e.Op != "grants" || !strings.Contains(e.After["token"], `"secret":"a"`) || len(e.Before) > 0 {
+	if e.Op != "grants" || e.Target != "token" || e.After["secret"] != "a" || len(e.Before) > 0 {
 		t.Errorf("%+v", e)
 	}
 	secret := cluster.NewSecret(append(make([]byte, grants.SaltSize), "hunter2"...))
@@ -132,18 +145,18 @@ func TestEveryOperationIsAudited(t *testing.T) {
 	var withoutCommand []string
 	for _, id := range slices.Sorted(maps.Keys(ops.Table)) {
 		op := ops.Table[id]
-		c, wantOp := committed{before: s, after: s, kind: op.Kind}, op.Kind
+		c, wantOp := ops.Commit{Before: s, After: s, Kind: op.Kind}, op.Kind
 		switch op.Kind {
 		case "":
 			withoutCommand = append(withoutCommand, op.ID+":"+string(op.Act))
 			continue
 		case state.KindJobSubmit:
 			wantOp = opcode.Summary(op.ID, "")
-			c.body = state.JobSubmit{Summary: []string{wantOp}}
+			c.Body = state.JobSubmit{Summary: []string{wantOp}}
 		case state.KindJobUpdate:
-			c.body, wantOp = state.JobUpdate{ID: 1, Status: state.JobCanceled}, ""
+			c.Body, wantOp = state.JobUpdate{ID: 1, Status: state.JobCanceled}, ""
 		}
-		if e, ok := c.buildEvent(); !ok || e.Act == "" || e.Act != op.Act || e.Op != wantOp {
+		if e, ok := buildFirst(t, c); !ok || e.Act == "" || e.Act != op.Act || e.Op != wantOp {
 			t.Errorf("%s declares %s, and its line is %+v, written: %v", op.ID, op.Act, e, ok)
 		}
 	}
