@@ -68,14 +68,13 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return state.Result{Err: errStopped}
 	}
 
-	cmd, err := state.DecodeCommand(l.Data)
+	change, err := f.current.Load().ApplyEntry(l.Data, l.Index, l.Term)
 	if err != nil {
 		f.stopped.Store(true)
 		f.fatal(fmt.Errorf("apply raft entry %d: %w", l.Index, err))
 		return state.Result{Err: errStopped}
 	}
 
-	change := f.current.Load().ApplyEntry(cmd, l.Index, l.Term)
 	if f.observer != nil {
 		f.observer.NoteChange(change)
 	}

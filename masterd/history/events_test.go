@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/ops"
 	"rolekey/masterd/state"
@@ -163,5 +164,39 @@ func TestEveryOperationIsAudited(t *testing.T) {
 	// The daemon writes the line of a failover itself.
 	if want := []string{"LOCK_PROOF:", "MASTER_FAILOVER:failover"}; !slices.Equal(withoutCommand, want) {
 		t.Errorf("these operations commit no command, so the leader does not audit them: %v, want %v", withoutCommand, want)
+	}
+}
+
+func TestUsesOfRevokedKeysAreLoggedOnce(t *testing.T) {
+	uses := state.NewUses{Node: statetest.ID(1), NodeUses: remaining.NodeUses{
+		Name:     statetest.Name(1),
+		Position: remaining.Position{Boot: "b", At: 1},
+		Uses:     []remaining.Use{{ID: "a", LastID: "a", Holder: remaining.Holder{Kind: remaining.Person, Name: "frank"}}},
+	}}
+
+	runReplica(t, state.LevelHistory, func(r *replica) {
+		r.commit(state.KindRevocationsConfirm, state.RevocationsConfirm{})
+		for range 2 {
+			r.commit(state.KindRevocationsConfirm, state.RevocationsConfirm{Uses: []state.NewUses{uses}})
+		}
+		r.want("1<0 3<1")
+		if l := r.readLines()[1]; l.Act != audit.RevokedKeyUsed || l.Person != "frank" || l.Target != "node1.lab.test" {
+			t.Errorf("got %+v, want frank's use of a key on node1", l)
+		}
+	})
+}
+
+func TestCertificatesAreLoggedWithTheirCommand(t *testing.T) {
+	s, n := statetest.New(t).S, statetest.ID(1)
+	body := state.GrantIssue{Node: n, Number: 3, Grants: []string{"web"}}
+	c := ops.Commit{Before: s, After: s, Kind: state.KindGrantIssue, Body: body}
+	if list := describeCommand(c); len(list) != 1 {
+		t.Errorf("a failed command has the events %+v, want only its own", list)
+	}
+
+	c.Result.Node = n
+	want := grants.SerialOf(n, s.Node(n).Incarnation, 3, "web").String()
+	if list, _ := BuildEvents(c, audit.Caller{}); len(list) != 2 || list[1].After["web"] != want || list[1].PeerNode != n {
+		t.Errorf("got %+v, want a second event with the serial number %s", list, want)
 	}
 }

@@ -121,10 +121,14 @@ func (r *replica) commit(kind string, body any) {
 	}
 	cmd, err := state.Propose(s, kind, body, meta)
 	r.must(err)
+	data, err := state.EncodeCommand(cmd)
+	r.must(err)
+	change, err := s.ApplyEntry(data, index, 1)
+	r.must(err)
 
-	r.entries = append(r.entries, s.ApplyEntry(cmd, index, 1))
+	r.entries = append(r.entries, change)
 	if r.recorder != nil {
-		r.recorder.NoteChange(r.entries[len(r.entries)-1])
+		r.recorder.NoteChange(change)
 		synctest.Wait()
 	}
 }
@@ -191,7 +195,8 @@ func TestLinesCarryTheCommand(t *testing.T) {
 	runReplica(t, state.LevelHistory, func(r *replica) {
 		r.idle()
 		r.change()
-		r.recorder.NoteChange(r.findState(3).ApplyEntry(state.Command{Kind: state.KindClusterChange}, 4, 1)) // is refused
+		s, refused := r.findState(3), state.Result{Err: cluster.Errorf(cluster.CodeConflict, "refused")}
+		r.recorder.NoteChange(state.Change{Before: s, After: s, Result: refused, Index: 4})
 		r.want("1<0 3<1")
 
 		lines := r.readLines()

@@ -11,6 +11,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,6 +86,24 @@ func TestOneCommitForAllCertificates(t *testing.T) {
 	g.o.lab.Now = g.o.lab.Now.Add(month / 2)
 	if again, _ := g.mustIssue(req); len(g.o.calls) != 2 || bytes.Equal(again[0], ders[0]) {
 		t.Error("old keys get old certificates")
+	}
+}
+
+// TestCommandNamesTheCertificates checks that every candidate can log the certificates, so that the master need not.
+func TestCommandNamesTheCertificates(t *testing.T) {
+	g := newGrantee(t)
+	g.o.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelHistory})
+	before := g.o.lab.S
+	req, _ := g.request("db", "web")
+	ders, issued := g.mustIssue(req)
+
+	change, err := before.ApplyEntry(g.o.lab.Log[len(g.o.lab.Log)-1], 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	body, _ := change.DescribeBody().(state.GrantIssue)
+	if len(ders) != 2 || issued != nil || !slices.Equal(body.Grants, []string{"db", "web"}) {
+		t.Errorf("the command names %q, and the master logs %v; want both grants only in the command", body.Grants, issued)
 	}
 }
 

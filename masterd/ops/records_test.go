@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/report/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
@@ -44,5 +45,19 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 		if got := fmt.Sprintf("%s|%s|%s|%v|%v", e.Act, e.Op, e.Target, e.Before, e.After); len(list) != 1 || !commit.IsDeclared() || got != c.want {
 			t.Errorf("%s: %s, want %s", kind, got, c.want)
 		}
+	}
+}
+
+// The IDs of a dismissal are sorted, unlike the list of remaining access.
+func TestDismissalDescribesEachID(t *testing.T) {
+	list := remaining.List{{ID: "b", Node: "node2", Severity: remaining.Waiting}, {ID: "a", Node: "node3", Severity: remaining.Waiting}}
+	c, _, err := PlanDismissal(state.New(), list, []string{"a", "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	e := Commit{Kind: state.KindRemainingDismiss, Body: c.Body()}.BuildEvents()[0]
+	if e.Before["a"] != list[1].String() || e.Before["b"] != list[0].String() {
+		t.Errorf("got %v, want node3 for a, and node2 for b", e.Before)
 	}
 }

@@ -14,6 +14,8 @@ info:
     answer 501. x-permission is what a caller needs.
     A change is refused with 400 if it has a query parameter or a body that the operation
     does not use; that includes dry-run=1 where it is not listed.
+    Every operation also takes the query parameter reason. Its first 256 bytes go into the
+    job and the audit log.
     To retry a change safely, send the headers Rolekey-Request-Id and Rolekey-Repeated,
     which components/parameters describes. No operation lists them, so that generated
     methods keep their signatures; set them with your client's option for extra headers.

@@ -74,7 +74,7 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 		c.setOrigin(meta)
 	}
 
-	d, cerr := s.step(c)
+	d, cerr := s.step(c, nil)
 	if cerr != nil {
 		return Command{}, cerr
 	}
@@ -89,14 +89,24 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 // Apply returns the state after a command from the log entry with this index and term. If
 // the command is refused, the state does not change, and the result contains the error.
 func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
-	change := s.ApplyEntry(c, index, term)
+	change := s.applyCommand(c, nil, index, term)
 	return change.After, change.Result
 }
 
-// ApplyEntry is like Apply, but returns all that the audit log needs to know of the command.
-func (s *State) ApplyEntry(c Command, index, term uint64) Change {
+// ApplyEntry decodes the data of a log entry and applies its command. The error is that of DecodeCommand. If the
+// command is refused, the Change has the error, as for Apply.
+func (s *State) ApplyEntry(data []byte, index, term uint64) (Change, error) {
+	c, b, err := decodeEntry(data)
+	if err != nil {
+		return Change{}, err
+	}
+	return s.applyCommand(c, b, index, term), nil
+}
+
+// applyCommand applies c. b is its body, or nil if that is not decoded yet.
+func (s *State) applyCommand(c Command, b body, index, term uint64) Change {
 	change := Change{Before: s, After: s, Command: c, Index: index}
-	d, err := s.step(c)
+	d, err := s.step(c, b)
 	if err != nil {
 		change.Result.Err = err
 		return change
@@ -129,14 +139,17 @@ func (s *State) ApplyEntry(c Command, index, term uint64) Change {
 	return change
 }
 
-// step applies a command to a copy of the state and derives the new map.
-func (s *State) step(c Command) (*draft, *cluster.Error) {
+// step applies a command to a copy of the state and derives the new map. b is the command's body, or nil if
+// that is not decoded yet.
+func (s *State) step(c Command, b body) (*draft, *cluster.Error) {
 	if err := c.checkHead(); err != nil {
 		return nil, asError(err)
 	}
-	b, err := decodeBody(c.Kind, c.Body)
-	if err != nil {
-		return nil, asError(fmt.Errorf("%.40q: %w", c.Kind, err))
+	if b == nil {
+		var err error
+		if b, err = decodeBody(c.Kind, c.Body); err != nil {
+			return nil, asError(fmt.Errorf("%.40q: %w", c.Kind, err))
+		}
 	}
 
 	if s.Founded() == (c.Kind == KindGenesis) {

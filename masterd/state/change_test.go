@@ -79,7 +79,13 @@ func TestDismissalCarriesTheDescriptionsThatFit(t *testing.T) {
 
 	for level, want := range map[int]bool{state.LevelHistory - 1: false, state.LevelHistory: true} {
 		l := makeLabAt(t, level)
-		change := l.S.ApplyEntry(proposeFrom(t, l, state.KindRemainingDismiss, all, state.Meta{}), 9, 1)
+		before := l.S
+		l.Do(state.KindRemainingDismiss, all)
+		change, err := before.ApplyEntry(l.Log[len(l.Log)-1], 9, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+
 		got, _ := change.DescribeBody().(state.RemainingDismiss)
 		if len(got.IDs) != len(all.IDs) || (len(got.Entries) > 0) != want {
 			t.Errorf("level %d: got %d IDs and %d descriptions, want all IDs, and descriptions: %v", level, len(got.IDs), len(got.Entries), want)

@@ -80,28 +80,35 @@ func EncodeCommand(c Command) ([]byte, error) {
 // DecodeCommand decodes a log entry. It returns ErrUnknownCommand for an unknown format, kind or JSON
 // field.
 func DecodeCommand(b []byte) (Command, error) {
+	c, _, err := decodeEntry(b)
+	return c, err
+}
+
+// decodeEntry is like DecodeCommand, and also returns the decoded body.
+func decodeEntry(b []byte) (Command, body, error) {
 	switch {
 	case len(b) == 0:
-		return Command{}, cluster.Errorf(cluster.CodeBadFormat, "decode command: empty")
+		return Command{}, nil, cluster.Errorf(cluster.CodeBadFormat, "decode command: empty")
 	case len(b) > MaxCommand:
-		return Command{}, cluster.Errorf(cluster.CodeTooLarge, "decode command: %d bytes, the limit is %d", len(b), MaxCommand)
+		return Command{}, nil, cluster.Errorf(cluster.CodeTooLarge, "decode command: %d bytes, the limit is %d", len(b), MaxCommand)
 	case b[0] != commandFormat:
-		return Command{}, fmt.Errorf("decode command: format %d: %w", b[0], ErrUnknownCommand)
+		return Command{}, nil, fmt.Errorf("decode command: format %d: %w", b[0], ErrUnknownCommand)
 	}
 
 	var w wireCommand
 	if err := unmarshal(b[1:], &w); err != nil {
-		return Command{}, fmt.Errorf("decode command: %w: %w", err, ErrUnknownCommand)
+		return Command{}, nil, fmt.Errorf("decode command: %w: %w", err, ErrUnknownCommand)
 	}
 
 	c := Command(w)
 	if err := c.checkHead(); err != nil {
-		return Command{}, err
+		return Command{}, nil, err
 	}
-	if _, err := decodeBody(c.Kind, c.Body); err != nil {
-		return Command{}, fmt.Errorf("decode command %.40q: %w", c.Kind, err)
+	decoded, err := decodeBody(c.Kind, c.Body)
+	if err != nil {
+		return Command{}, nil, fmt.Errorf("decode command %.40q: %w", c.Kind, err)
 	}
-	return c, nil
+	return c, decoded, nil
 }
 
 func (c Command) checkHead() error {

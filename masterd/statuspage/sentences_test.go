@@ -90,6 +90,18 @@ func readSentence(j *state.Job, members string) string {
 	return routine
 }
 
+// A new candidate logs old changes after its own start.
+func TestEventsAreSortedByTime(t *testing.T) {
+	events := listEvents([]json.RawMessage{
+		[]byte(`{"time":"2027-01-03T00:00:00Z","act":"daemon_started"}`),
+		[]byte(`{"time":"2027-01-03T00:00:01Z","act":"changes_skipped"}`),
+		[]byte(`{"time":"2027-01-02T00:00:00Z","act":"change_committed","outcome":"ok","op":"lock"}`),
+	}, state.New(), "node1")
+	if len(events) != 2 || events[0].Act != string(audit.DaemonStarted) {
+		t.Errorf("got %+v, want the start, and then the change", events)
+	}
+}
+
 func TestEventsAreSentences(t *testing.T) {
 	const refused, node = `"outcome":"refused",`, `"op":"node-change","target":"node3",`
 	for _, c := range [][2]string{
@@ -105,6 +117,9 @@ func TestEventsAreSentences(t *testing.T) {
 		{node + `"after":{"role":"offline"}`, "root set node3 offline."},
 		{node + `"after":{"role":"drained"}`, "root drained node3."},
 		{node + `"after":{"tags":"[]"}`, "root changed the tags of node3."},
+		{node + `"before":{"tags_removed":"[\"db\"]"}`, "root changed the tags of node3."},
+		{`"op":"grants","target":"web","after":{"grant":"added"}`, "root added the grant web."},
+		{`"op":"grants","target":"web","after":{"secret":"a"}`, "root changed the grant web."},
 		{`"op":"node-address","target":"a","after":{"name":"b"}`, "root renamed a to b."},
 		{`"op":"set-voters","actor":"masterd","person":"alice"`, "The master automatically changed the voters."},
 		{`"op":"of-a-later-release"`, "root changed the cluster."},
