@@ -2,6 +2,8 @@ package noded
 
 import (
 	"context"
+	"net/netip"
+	"time"
 
 	"rolekey/noded/mapsync"
 	"rolekey/noded/reach"
@@ -21,6 +23,7 @@ func (m *member) newReach(hints *mapsync.Hints) *reach.Reach {
 		Client:    m.client,
 		DialSSH:   m.cfg.DialSSH,
 		Now:       m.cfg.now,
+		NoteOffer: func(client netip.AddrPort, began time.Time) { m.logins.NoteOffer(client, began) },
 		Stranger: func() (*rpc.Client, error) {
 			return rpc.NewClient(rpc.ClientConfig{
 				Roots:     m.certs.Roots,

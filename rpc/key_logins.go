@@ -43,6 +43,9 @@ type KeyLoginsReply struct {
 
 	// IsBehind is true if noded has not read the journal to its end, so that logins may be missing.
 	IsBehind bool `json:"behind,omitempty"`
+
+	// Unseen is zero unless the node has recently waited for a map while it could not see logins.
+	Unseen UnseenLogins `json:"unseen,omitzero"`
 }
 
 // KeyLogin is a login to root's account with a public key.
@@ -78,4 +81,32 @@ type Overlap struct {
 
 	// WasOpen is true if the login's connection was open when noded ended the revoked sessions.
 	WasOpen bool `json:"was_open,omitempty"`
+}
+
+// Limits of UnseenLogins.
+const (
+	MaxUnseenPeriods = 64
+	MaxEnforcements  = 64
+)
+
+// UnseenLogins tells the master when a node could not see logins, and when it enforced the maps of that time. The
+// master concludes which revoked keys may have been used unnoticed. All ages are counted back from the reply.
+type UnseenLogins struct {
+	Periods      []UnseenPeriod `json:"periods,omitempty"`
+	Enforcements []Enforcement  `json:"enforcements,omitempty"`
+}
+
+// UnseenPeriod is a span of time whose logins the node's journal may lack.
+type UnseenPeriod struct {
+	Cause    string        `json:"cause"` // an audit.UnseenCause
+	FirstAge time.Duration `json:"first_age_ns"`
+	LastAge  time.Duration `json:"last_age_ns"` // zero if the period has not ended
+}
+
+// Enforcement says when a node enforced the revocations of the maps after Previous, up to Version.
+type Enforcement struct {
+	Previous cluster.Version `json:"previous"`
+	Version  cluster.Version `json:"version"`
+	Age      time.Duration   `json:"age_ns"`
+	Uptime   time.Duration   `json:"uptime_ns"` // for how long noded had been running by then
 }

@@ -32,6 +32,7 @@ var adviceForProperty = map[fault.SiteProperty]string{
 	fault.SiteRefusesProbe: "add root@127.254.0.0/16 and root@::1 to AllowUsers in sshd_config, " +
 		"or these addresses to the Match block that admits root, and reload sshd",
 	fault.SiteCertAuthority: "revoke certificates at that authority, or delete the line if nobody needs it",
+	pastBlindness:           "look for logins of that time in other logs of the machine; Rolekey reports this for seven days",
 }
 
 // listFindings returns one "not checked" finding for each kind of check that produced no result. The

@@ -114,6 +114,9 @@ type Report struct {
 	// refusedSessions is like refused, for leftover sessions whose key is unknown. It is indexed by
 	// session ID.
 	refusedSessions map[string]state.CompletedRevocations
+
+	// Unseen has the spans in which the node may have missed a login with a revoked key; see JudgeUnseen.
+	Unseen []Unseen
 }
 
 // connection identifies an SSH connection across reports without relying on clocks.

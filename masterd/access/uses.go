@@ -110,17 +110,21 @@ func (in Input) adviseOnUse(node cluster.NodeID, name cluster.Name, first time.T
 		adviseDismissal("then"))
 }
 
-// noteUndecidedOf is like noteUndecided, for the logins whose key may be one of the given revoked keys.
+// noteUndecidedOf is like noteUndecided and noteUnseen, for the logins whose key may be one of the given revoked keys.
 func (a *assessment) noteUndecidedOf(all gaps, keys []*state.RevokedKey) {
-	a.noteUndecided(all, func(h remaining.Holder) bool {
+	matters := func(h remaining.Holder) bool {
 		return slices.ContainsFunc(keys, func(k *state.RevokedKey) bool { return a.findUseHolder(k) == h || h == remaining.FurtherKeys })
-	})
+	}
+	a.noteUndecided(all, matters)
+	a.noteUnseen(all, matters)
 }
 
 // notePastLogins records all that is not known about past logins. That may concern revocations that have
 // ended.
 func (a *assessment) notePastLogins(all gaps) {
-	a.noteUndecided(all, func(remaining.Holder) bool { return true })
+	everybody := func(remaining.Holder) bool { return true }
+	a.noteUndecided(all, everybody)
+	a.noteUnseen(all, everybody)
 	if len(a.Revocations.Ended) == 0 {
 		return
 	}

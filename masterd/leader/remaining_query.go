@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/report/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -193,11 +194,15 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 		return
 	}
 
+	var unseen []access.Unseen
 	if reply.HasKeyLogins {
-		reply.Logins.Unchecked = append(l.askKeyLogins(ctx, n, number), reply.Logins.Unchecked...)
+		var unchecked []fault.Unchecked
+		unchecked, unseen = l.askKeyLogins(ctx, n, number)
+		reply.Logins.Unchecked = append(unchecked, reply.Logins.Unchecked...)
 	}
 
 	report := access.NewReport(before, reply.AccessReport, asked)
+	report.Unseen = unseen
 	report.Sought = reply.sought
 	report.Named = search.Keys
 	report.DropRefusals(keys[len(search.Keys):])

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 
 	"rolekey/cluster"
@@ -17,25 +18,37 @@ var errNoListener = errors.New("noded finds no sshd that listens on a TCP port")
 
 // OfferAtPort tests keys against one listener of the local sshd, preferably on port, which is the port
 // that other nodes use. accepted[i] reports whether sshd accepts keys[i]. If not all keys could be
-// tested, accepted is shorter than keys and err is set.
-func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []cluster.SSHKey) (accepted []bool, err error) {
+// tested, accepted is shorter than keys and err is set. If sshd has answered, client is the local endpoint of the
+// first connection.
+func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []cluster.SSHKey) (accepted []bool, client netip.AddrPort, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.MaxSSHProbeTime)
 	defer cancel()
 
 	set, err := server.Settings(ctx)
 	if err != nil {
-		return nil, err
+		return nil, client, err
 	}
 
 	endpoints, err := ListEndpointsNear(ctx, server, set, port)
 	e, ok := selectEndpoint(endpoints, port)
 	if !ok {
-		return nil, cmp.Or(err, errNoListener)
+		return nil, client, cmp.Or(err, errNoListener)
 	}
 
 	penalties, known := server.FindPenalties(ctx, e)
-	connect := func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
-	return target{user: set.Account.Name, connect: connect, maxAuthTries: server.FindMaxAuthTries(ctx, e)}.offerInGroups(ctx, keys)
+	connect := func(ctx context.Context) (net.Conn, error) {
+		conn, err := connectTCP(ctx, e.Address, penalties, known)
+		if err == nil && !client.IsValid() {
+			client, _ = netip.ParseAddrPort(conn.LocalAddr().String()) // the result is zero on error
+		}
+		return conn, err
+	}
+
+	accepted, err = target{user: set.Account.Name, connect: connect, maxAuthTries: server.FindMaxAuthTries(ctx, e)}.offerInGroups(ctx, keys)
+	if len(accepted) == 0 {
+		return nil, netip.AddrPort{}, err
+	}
+	return accepted, client, err
 }
 
 // ListEndpointsNear lists sshd's listeners for a caller that only needs one on the given port. It tries

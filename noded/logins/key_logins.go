@@ -46,6 +46,7 @@ func (s *Sessions) openKeyLogins() {
 func (s *Sessions) NoteEnforced(version cluster.Version) {
 	if s.keyLogins != nil {
 		s.keyLogins.NoteEnforced(version)
+		s.noteEnforcement(version)
 	}
 	s.counter.addDeferred()
 }

@@ -72,6 +72,7 @@ func (s *Sessions) serveLookups(ctx context.Context) error {
 			}
 			close(q.done)
 			s.Wake()
+			task.Poke(s.unseen.wanted)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

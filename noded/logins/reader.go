@@ -46,7 +46,10 @@ func (s *Sessions) CatchUp(ctx context.Context) error {
 	if s.reader == nil {
 		return nil
 	}
-	return s.reader.CatchUp(ctx)
+	if err := s.reader.CatchUp(ctx); err != nil {
+		return err
+	}
+	return s.awaitUnseenCheck(ctx)
 }
 
 // observeLogin makes the journal entry e available for identifying the open connections.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -28,7 +29,12 @@ func (r *Reach) probeOwnSSHD(ctx context.Context, req rpc.OwnSSHDProbe) *rpc.Own
 	}
 	forbidden, owners := listForbiddenKeys(v.Map.Map, req.KeysOf)
 	keys := append([]cluster.SSHKey{sshkeys.KeyOf(bait.PublicKey())}, forbidden...)
-	accepted, err := access.OfferAtPort(ctx, r.cfg.SSHD, v.Roster.Node(r.cfg.Self.Node).Ports.SSH, keys)
+
+	began := time.Now()
+	accepted, client, err := access.OfferAtPort(ctx, r.cfg.SSHD, v.Roster.Node(r.cfg.Self.Node).Ports.SSH, keys)
+	if client.IsValid() && r.cfg.NoteOffer != nil {
+		r.cfg.NoteOffer(client, began)
+	}
 	return readOffers(accepted, err, owners)
 }
 

@@ -35,6 +35,10 @@ type Config struct {
 
 	// WriteRosterHosts brings the file Paths.RosterHosts up to date.
 	WriteRosterHosts func() error
+
+	// NoteOffer is called after this node's sshd has answered the offer of a key, with the client's endpoint and
+	// a time before the connection began. It may be nil.
+	NoteOffer func(client netip.AddrPort, began time.Time)
 }
 
 // Reach describes and tests this node's access to other nodes. All methods may be called concurrently.

@@ -40,3 +40,23 @@ func (s *Settings) ListNotes() []string {
 	}
 	return notes
 }
+
+// FindQuietLogins reports whether sshd's LogLevel is too low to log some of the logins to the managed account, and
+// whether it is too low for all of them. After an error, the results cover only the logins that sshd has described.
+func (s *Settings) FindQuietLogins(ctx context.Context) (some, all bool, err error) {
+	if s.server == nil || !s.Told() {
+		return false, false, nil
+	}
+
+	ctx, cancel := slack.WithTimeout(ctx, notesTime)
+	defer cancel()
+	s.server.mu.Lock()
+	defer s.server.mu.Unlock()
+	answers, err := s.server.askAboutAnybody(ctx, s)
+	if errors.Is(err, sshkeys.ErrNotCovered) { // another attempt would not tell more
+		err = nil
+	}
+
+	isLogged := func(c sshkeys.Config) bool { return !c.IsQuiet() }
+	return slices.ContainsFunc(answers, sshkeys.Config.IsQuiet), !slices.ContainsFunc(answers, isLogged), err
+}
