@@ -307,6 +307,10 @@ type LocalKeysReply struct {
 
 	Damage string `json:"damage,omitempty"` // human-readable reason why raft's files cannot be used
 
+	// AuditFails is true while masterd cannot write its audit log. With the query parameter AuditFlushQuery, it is
+	// also true if some of the waiting lines were not written.
+	AuditFails bool `json:"audit_fails,omitempty"`
+
 	// StartFiles reports on the files that masterd needs for a restart. It is set only if the request
 	// has the query parameter files=1.
 	StartFiles *readiness.StartFiles `json:"start_files,omitempty"`

@@ -247,6 +247,8 @@ type LocalViewAnswer struct {
 	Starting  bool         `json:"starting,omitempty"` // masterd does not know yet whether its keys are locked
 	Recovered *MapDelivery `json:"recovered,omitempty"`
 
+	AuditFails bool `json:"audit_fails,omitempty"` // masterd cannot write its audit log
+
 	// News holds masterd's current map and its newest beacon. It is sent when the lease of noded's map
 	// has expired.
 	News *MapPull `json:"news,omitempty"`

@@ -150,6 +150,9 @@ type MapAck struct {
 	// emergency key. It is sent only to candidates.
 	Readiness readiness.Node `json:"readiness,omitzero"`
 
+	// Audit reports what keeps the node from recording events. It is sent only to candidates.
+	Audit AuditHealth `json:"audit,omitzero"`
+
 	// AccessRevision increases when the node's AccessReport may have changed: after a change of sshd's
 	// configuration or of the keys that Rolekey did not write, and after an SSH login that the map does not
 	// allow. Other logins increase it with the next map. It restarts with each Instance. It is zero if the

@@ -185,6 +185,9 @@ var Topics = []Topic{
 			"The cluster has no record of the recovery, because its Rolekey upgrade was not complete at the time.",
 	}},
 	{"Status and verify", map[finding.Code]string{
+		"audit-unwritable": "A daemon cannot write its audit log. The lines wait in its memory, so repair the log before you restart it.",
+		"logins-unseen": "noded cannot see the SSH logins of these nodes, usually because of a setting of sshd or journald. " +
+			"The audit log lacks those logins, and uses of revoked keys are not noticed.",
 		"changes-stopped": "No majority of the voters stores and signs changes, usually because of their disks. " +
 			"Or the feature level is too low for this release; see upgrade.rst.",
 		"clocks-differ": "Clocks differ by more than 2 seconds. " +
@@ -206,8 +209,12 @@ var Topics = []Topic{
 		"audit-not-asked": "The answer lacks the logs of these nodes, because they did not answer or run a release that cannot search its logs. " +
 			"The detail of a node gives the reason.",
 		"audit-unreadable": "A file of a node's audit log could not be read to its end, so the answer may lack events.",
-		"audit-gap": "A node's audit log does not show everything in the period, " +
-			"for example because it starts later, or because lines were lost or damaged.",
+		"audit-gap": "The logs do not show everything in the period, and a new search would not change that. " +
+			"For example, a machine was removed or installed again, no node has some of the changes, noded could not see logins, " +
+			"a daemon crashed, or lines were lost, damaged or cut. Each subject has the time, as far as it is known.",
+		"audit-pending": "The newest events of a node are not in its logs yet, because a log cannot be written, " +
+			"or noded has not read the journal to its end. A later search may find them.",
+		"audit-no-person": "No administrator or API user has the name given with --person, and no event of the period has it.",
 		"audit-limit": "More events match than the limit allows. The answer has the newest ones.",
 		"audit-local": "No master can be reached, so the answer has only the logs of this machine.",
 	}},
