@@ -10,8 +10,8 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"errors"
-	"strings"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 

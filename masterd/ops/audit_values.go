@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -42,13 +43,23 @@ func listFields(v any) audit.Values {
 
 	out := audit.Values{}
 	for k, v := range raw {
-		var s string
-		if json.Unmarshal(v, &s) != nil {
-			s = string(v)
-		}
-		out[k] = s
+		out[k] = formatField(v)
 	}
 	return out
+}
+
+// formatField returns a JSON value as text: a string without its quotes, and "" for null.
+func formatField(v json.RawMessage) (text string) {
+	switch {
+	case string(v) == "null":
+		return ""
+	case v[0] != '"':
+		return string(v)
+	case !bytes.ContainsRune(v, '\\'):
+		return string(v[1 : len(v)-1])
+	}
+	_ = json.Unmarshal(v, &text) // v is a valid string
+	return text
 }
 
 // FormatList returns items as the value of an event, which is a JSON array as text.
