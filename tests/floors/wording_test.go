@@ -26,6 +26,7 @@ var readsOtherText = map[string]string{
 	"masterd/signer/last_signed.go":                 "errors of raft's stores",
 	"masterd/state/actors.go":                       "the stored format of actors",
 	"noded/system/systemd_entry.go":                 "sshd",
+	"noded/system/systemd_offers.go":                "sshd",
 	"noded/system/systemd_sockets.go":               "systemctl",
 	"noded/system/sshd.go":                          "sshd",
 	"noded/sshcommand/prove.go":                     "errors of x/crypto/ssh",
