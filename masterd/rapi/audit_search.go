@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -23,13 +24,10 @@ import (
 var (
 	auditEventsInput = withoutBody(
 		parameter{"since"}, parameter{"until"}, parameter{"person"}, parameter{"node"},
-		parameter{"event"}, parameter{"request"}, parameter{"limit"},
+		parameter{"event"}, parameter{"request"}, parameter{"limit"}, parameter{"about"},
 	)
 	auditAccessInput = withoutBody(parameter{"on"}, parameter{"node"})
 )
-
-// defaultPeriod is the length of the period of a search without the parameter "since".
-const defaultPeriod = 24 * time.Hour
 
 // searchAuditLogs returns the matching events from the audit logs of the nodes.
 func (a *api) searchAuditLogs(r *http.Request) (any, error) {
@@ -38,7 +36,7 @@ func (a *api) searchAuditLogs(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return a.planSearch(r, func(s *state.State, nodes []*state.Node) (any, error) {
-		found, err := a.b.SearchAudit(r.Context(), s, nodes, q)
+		found, err := a.b.SearchAudit(r.Context(), s, nodes, resolveAbout(s, q))
 		if err != nil {
 			return nil, err
 		}
@@ -77,12 +75,12 @@ func (a *api) listAuditAccess(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	day, err := time.Parse(time.DateOnly, values.Get("on"))
+	day, err := usertext.ParseDay(values.Get("on"), a.now())
 	if err != nil || day.Unix() < 0 {
-		return nil, refuseValue("on", "want a day in UTC, such as 2027-03-01")
+		return nil, refuseValue("on", "want a day in UTC, such as 2027-03-01, today or yesterday")
 	}
 	if day.After(a.now()) {
-		return nil, refuseValue("on", "the day has not begun in UTC")
+		return nil, refuseValue("on", "the day "+day.Format(time.DateOnly)+" has not begun in UTC")
 	}
 
 	return a.planSearch(r, func(s *state.State, nodes []*state.Node) (any, error) {
@@ -100,7 +98,7 @@ func (a *api) planSearch(r *http.Request, search func(*state.State, []*state.Nod
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := selectNodes(s, r.URL.Query()["node"])
+	nodes, err := selectNodes(s, splitLists(r.URL.Query()["node"]))
 	if err != nil {
 		return nil, err
 	}
@@ -130,16 +128,20 @@ func selectNodes(s *state.State, refs []string) ([]*state.Node, error) {
 
 // parseAuditQuery returns the query that the parameters of a request describe.
 func parseAuditQuery(values url.Values, now time.Time) (q auditsearch.Query, err error) {
-	if err := checkGivenOnce(values, "since", "until", "person", "request", "limit"); err != nil {
+	if err := checkGivenOnce(values, "since", "until", "person", "request", "limit", "about"); err != nil {
 		return q, err
 	}
 
-	if q.Until, err = parseInstant(values, "until", now, now); err != nil {
+	since, err := parseMoment(values, "since", now)
+	if err != nil {
 		return q, err
 	}
-	if q.Since, err = parseInstant(values, "since", now, q.Until.Add(-defaultPeriod)); err != nil {
+	until, err := parseMoment(values, "until", now)
+	if err != nil {
 		return q, err
 	}
+	period := usertext.MakePeriod(since, until, now.UTC())
+	q.Since, q.Until = period.Since.Time, period.Until.Time
 
 	q.Limit, err = strconv.Atoi(cmp.Or(values.Get("limit"), strconv.Itoa(auditsearch.DefaultLimit)))
 	if err != nil {
@@ -148,7 +150,11 @@ func parseAuditQuery(values url.Values, now time.Time) (q auditsearch.Query, err
 
 	q.Person = values.Get("person")
 	q.RequestID = values.Get("request")
-	for _, act := range values["event"] {
+	q.About = values.Get("about")
+	if name, err := cluster.ParseName(q.About); err == nil {
+		q.About = string(name)
+	}
+	for _, act := range splitLists(values["event"]) {
 		q.Acts = append(q.Acts, audit.Act(act))
 	}
 
@@ -158,22 +164,47 @@ func parseAuditQuery(values url.Values, now time.Time) (q auditsearch.Query, err
 	return q, nil
 }
 
-// parseInstant returns the time in the named parameter, which holds a time or a duration before now. It
-// returns fallback if the parameter is absent.
-func parseInstant(values url.Values, name string, now, fallback time.Time) (time.Time, error) {
+// parseMoment returns the moment in the named parameter, or the zero Moment if the parameter is absent. Days, and
+// times without an offset, are in UTC.
+func parseMoment(values url.Values, name string, now time.Time) (usertext.Moment, error) {
 	text := values.Get(name)
 	if text == "" {
-		return fallback.UTC(), nil
-	}
-	if age, err := usertext.ParseDuration(text); err == nil && age >= 0 {
-		return now.Add(-age).UTC(), nil
+		return usertext.Moment{}, nil
 	}
 
-	t, err := usertext.ParseTime(text, nil)
-	if err != nil {
-		return t, refuseValue(name, "want a time such as 2027-03-01T18:00:00Z, or a duration before now such as 24h or 7d")
+	// Two forms differ from those of the command, and clients may rely on them: a duration may have a plus
+	// sign, and a date with a time zone is the first instant of that day, even as the end of a period.
+	if age, err := usertext.ParseDuration(text); err == nil && age >= 0 {
+		text = age.String()
+	} else if t, err := usertext.ParseTime(text, nil); err == nil {
+		text = t.UTC().Format(time.RFC3339Nano)
 	}
-	return t.UTC(), nil
+
+	m, err := usertext.ParseMoment(text, now.UTC())
+	if err != nil {
+		return m, refuseValue(name, err.Error())
+	}
+	return m, nil
+}
+
+// resolveAbout returns q with the full name and the UUID of the node Query.About, as far as they are known. The
+// cluster need not have that node.
+func resolveAbout(s *state.State, q auditsearch.Query) auditsearch.Query {
+	if n := s.Find(q.About); n != nil {
+		q.About = string(n.Name)
+		q.AboutID = n.UUID
+	} else if id, err := cluster.ParseUUID(q.About); err == nil {
+		q.AboutID = id
+	}
+	return q
+}
+
+// splitLists returns the items of values, each of which is a comma-separated list.
+func splitLists(values []string) (items []string) {
+	for _, list := range values {
+		items = append(items, strings.Split(list, ",")...)
+	}
+	return items
 }
 
 // checkGivenOnce returns an error if one of the named parameters has several values or an empty one.

@@ -766,13 +766,14 @@ paths:
       description: "Only the master answers. The answer may take minutes; closing the connection ends the search. An event must match every parameter. Unknown parameters are refused."
       x-permission: admin
       parameters:
-        - {name: since, in: query, description: "The start of the period: an RFC 3339 time, or a duration before now such as 7d. The default is 24 hours before the end.", schema: {type: string}}
-        - {name: until, in: query, description: "The end of the period, which is not part of it, in the same form. The default is now.", schema: {type: string}}
-        - {name: person, in: query, description: "Only what this person did, and what was done to them.", schema: {type: string}}
-        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID.", schema: {type: array, items: {type: string}}}
-        - {name: event, in: query, description: "Only events of these kinds.", schema: {type: array, items: {type: string}}}
+        - {name: since, in: query, description: "The start of the period: a time such as 2027-03-01T18:00:00Z, a date, now, today, yesterday, or a duration before now such as 7d or '2 hours ago'. Days, and times without an offset, are in UTC. The default is 24 hours before the end, or before now if the end is in the future.", schema: {type: string}}
+        - {name: until, in: query, description: "The end of the period, which is not part of it, in the same form. A day is included, unless it has a time zone, as 2027-03-01Z does. The default is now.", schema: {type: string}}
+        - {name: person, in: query, description: "Only what this person did, and what was done to them. Case is ignored.", schema: {type: string}}
+        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID. A value may list several, separated by commas.", schema: {type: array, items: {type: string}}}
+        - {name: event, in: query, description: "Only events of these kinds. A value may list several, separated by commas.", schema: {type: array, items: {type: string}}}
         - {name: request, in: query, description: "Only events with this request ID.", schema: {type: string}}
-        - {name: limit, in: query, description: "The largest number of events. If more match, the answer has the newest.", schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: limit, in: query, description: "The largest number of events. If more match, refused calls are dropped first, and then the oldest events.", schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: about, in: query, description: "Only events that concern this node, given by its full or short name or its UUID. The node may have been removed.", schema: {type: string}}
       responses:
         "200":
           description: "The answer."
@@ -787,8 +788,8 @@ paths:
       description: "Only the master answers. The answer may take minutes; closing the connection ends the search. Unknown parameters are refused."
       x-permission: admin
       parameters:
-        - {name: "on", in: query, required: true, description: "The day, in UTC.", schema: {type: string, format: date}}
-        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID.", schema: {type: array, items: {type: string}}}
+        - {name: "on", in: query, required: true, description: "The day in UTC, such as 2027-03-01. The forms of the parameter since of /2/audit/events, such as yesterday, work too.", schema: {type: string}}
+        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID. A value may list several, separated by commas.", schema: {type: array, items: {type: string}}}
       responses:
         "200":
           description: "The answer."
@@ -1666,6 +1667,14 @@ components:
         name: {type: string, description: "for an unmanaged key, its file and line"}
         keys: {type: array, nullable: true, items: {type: string}, description: "SHA256 fingerprints"}
         details: {type: object, additionalProperties: {type: string}, description: "the other values that the log records, such as from, until or comment"}
+        periods: {type: array, items: {$ref: "#/components/schemas/AuditPeriod"}, description: "when the holder could log in with these keys and details, the earliest period first; absent if the node's release does not tell"}
+    AuditPeriod:
+      description: "AuditPeriod is a part of the day in which a holder could log in."
+      type: object
+      additionalProperties: false
+      properties:
+        since: {type: string, format: date-time, description: "absent if the holder had access when the day began"}
+        until: {type: string, format: date-time, description: "absent if the holder had access when the day ended, or still has it"}
     AuditGap:
       description: "AuditGap describes what one log does not show. The findings say the same in words."
       type: object

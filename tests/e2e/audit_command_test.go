@@ -73,7 +73,7 @@ done`)
 		t.Errorf("a refused reader gets this machine's log:\n%s", said)
 	}
 
-	w.awaitAudit(onMaster, 0, "access --on "+day, `On all 5 nodes that were searched:\n(  .*\n)*  person +ivan +SHA256:`)
+	w.awaitAudit(onMaster, 0, "access --on "+day, `\nivan +person +all nodes +(\d\d:\d\d-|until )\d\d:\d\d`)
 }
 
 // TestAuditCommandSaysWhatIsMissing: an answer that lacks some node's logs says so, and exits with 3.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
@@ -100,22 +101,99 @@ func TestAuditExitsByFindings(t *testing.T) {
 	}
 }
 
+// TestAuditWorksWithOlderMaster checks that the command sends only what a master of release 0.10.0 accepts.
+func TestAuditWorksWithOlderMaster(t *testing.T) {
+	m := newAuditMachine(t, func(w http.ResponseWriter, r *http.Request) {
+		for name, values := range r.URL.Query() {
+			_, errDay := time.Parse(time.DateOnly, values[0])
+			_, errTime := time.Parse(time.RFC3339, values[0])
+			_, errAge := time.ParseDuration(values[0])
+			isBadTime := (name == "since" || name == "until") && errTime != nil && errAge != nil
+			if name == "about" || isBadTime || (name == "on" && errDay != nil) || strings.Contains(values[0], ",") {
+				refuseWith(cluster.CodeBadFormat)(w, r)
+				return
+			}
+		}
+		fmt.Fprint(w, "{}")
+	})
+
+	m.want(Cluster, "audit", "--since", "yesterday", "--until", "today", "--node", "a,b", "--event", "deny,evict")
+	m.want(Cluster, "audit", "--since", "2 hours ago", "--until", "now")
+	m.want(Cluster, "audit", "access", "--on", "yesterday")
+	m.want(Cluster, "audit", "access", "--on", "20200301")
+	m.fail(ExitFailed, "--about needs Rolekey 0.11.0", Cluster, "audit", "--about", "node2")
+}
+
+func TestAuditSuggestsAbout(t *testing.T) {
+	m := newAuditMachine(t, answerWith("{}"))
+	for args, want := range map[string]bool{"audit --node node4": true, "audit": false, "audit --node node1 --about node4": false} {
+		if r := m.run(Cluster, strings.Fields(args)...); strings.Contains(r.err, "use --about") != want {
+			t.Errorf("%s: got %+v, want the suggestion: %v", args, r, want)
+		}
+	}
+}
+
+func TestAuditAboutReadsOwnLogs(t *testing.T) {
+	m := newAuditMachine(t, nil)
+	for node, want := range map[string]bool{"NODE2": true, "node2.lab.test.": true, "node3": false} {
+		if r := m.script(Cluster, "audit", "--since", "2020-03-01", "--about", node); strings.Contains(r.out, "bob logged in") != want {
+			t.Errorf("%s: got %+v, want the login: %v", node, r, want)
+		}
+	}
+}
+
+func TestAuditFoldsRefusalsUnlessAskedForThem(t *testing.T) {
+	const refusal = `{"time":"2020-03-01T09:41:00Z","node":"n","daemon":"noded","act":"rpc_refused","outcome":"refused","code":"forbidden"}`
+	m := newAuditMachine(t, answerWith(`{"events":[`+refusal+","+refusal+`]}`))
+	for args, want := range map[string]int{"audit": 1, "audit --event deny,rpc_refused": 2, "audit --json": 2} {
+		if r := m.script(Cluster, strings.Fields(args)...); strings.Count(r.out, "forbidden") != want {
+			t.Errorf("%s: got %+v, want %d refusals", args, r, want)
+		}
+	}
+}
+
+func TestAuditShowsGapsBesideAnEmptyAnswer(t *testing.T) {
+	gaps := finding.List{
+		{Code: finding.AuditGap, Severity: finding.Unknown, Advisory: true, Text: "logins were not seen"},
+		{Code: finding.AuditGap, Severity: finding.OK, Advisory: true, Text: "refusals were left out"},
+	}
+	for i := range 5 {
+		gaps[0].Subjects = append(gaps[0].Subjects, finding.AboutNode(fmt.Sprint("n", i), fmt.Sprint("period ", i))...)
+	}
+	answer, _ := json.Marshal(wire.AuditEvents{Findings: gaps})
+	m := newAuditMachine(t, answerWith(string(answer)))
+
+	asJSON := m.script(Cluster, "audit", "--json")
+	for _, r := range []result{m.run(Cluster, "audit"), m.script(Cluster, "audit"), asJSON} {
+		if r.code != ExitOK || strings.Count(r.err, "n4: period 4") != 1 || strings.Count(r.err, "refusals were left out") != 1 {
+			t.Errorf("got %+v, want each gap once on standard error", r)
+		}
+	}
+	if strings.Count(asJSON.out, `"audit-gap"`) != 2 {
+		t.Errorf("the JSON lacks a gap:\n%s", asJSON.out)
+	}
+}
+
 func TestAuditExplainsMistakes(t *testing.T) {
 	m := newAuditMachine(t, refuseWith(cluster.CodeNotFound))
 	for args, says := range map[string]string{
-		"--event logins":           "did you mean ssh_login?",
+		"--event logins":           "did you mean logins_unseen or ssh_login?",
 		"--event ssh-login":        "did you mean ssh_login?",
 		"--event=":                 "empty value",
 		"--person=":                "empty value",
 		"--person a --person b":    "more than once",
 		"--limit 0":                "from 1 to 10000",
 		"--limit 10001":            "from 1 to 10000",
-		"--since yesterday":        "such as 12h or 7d",
+		"--since tomorrow":         "such as 12h or 7d",
+		"--until +1h":              "takes no sign",
+		"--about=":                 "empty value",
+		"--about a --about b":      "more than once",
+		"--about a,b":              "the name of a node",
 		"--since 1d --until 2d":    "--since must be earlier",
 		"--json -o time":           "does not work with -o",
 		"--node node9":             "refused with not_found",
 		"access":                   "--on DATE",
-		"access --on 1.3.2020":     "--on DATE",
+		"access --on 1.3.2020":     `--on "1.3.2020": want a day`,
 		"--request 5f0c --since 1": "such as 12h or 7d",
 	} {
 		m.fail(ExitFailed, says, Cluster, strings.Fields("audit "+args)...)
@@ -176,7 +254,7 @@ func TestAuditStopsWhenInterrupted(t *testing.T) {
 
 func TestAuditCompletes(t *testing.T) {
 	m := master(t, 2)
-	for args, want := range map[string]string{"--event": "ssh_login\n", "--node": "node2", "access --node": "node2"} {
+	for args, want := range map[string]string{"--event": "ssh_login\n", "--node": "node2", "--about": "node2", "access --node": "node2"} {
 		if out := m.want(Cluster, append(strings.Fields("__complete audit "+args), "")...); !strings.Contains(out, want) {
 			t.Errorf("%s: no %q in:\n%s", args, want, out)
 		}

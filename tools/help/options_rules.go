@@ -49,6 +49,7 @@ var rules = []rule{
 	// select all events.
 	{option: "since", checks: once | filled},
 	{option: "person", command: "audit", checks: once | filled},
+	{option: "about", checks: once | filled},
 	{option: "request", checks: once | filled},
 	{option: "event", checks: filled},
 	{option: "node", command: "audit", checks: filled},

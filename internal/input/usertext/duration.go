@@ -66,10 +66,15 @@ func addParts(text string) (*big.Int, error) {
 		if part == nil || units[part[2]] == 0 {
 			return nil, ErrDuration
 		}
-		n, _ := new(big.Rat).SetString(part[1]) // cannot fail: durationPart matches only decimal numbers
-		n.Mul(n, big.NewRat(int64(units[part[2]]), 1))
-		sum.Add(sum, new(big.Int).Quo(n.Num(), n.Denom()))
+		sum.Add(sum, multiplyUnit(part[1], units[part[2]]))
 		text = text[len(part[0]):]
 	}
 	return sum, nil
+}
+
+// multiplyUnit returns the nanoseconds in the given number of units. number must be a decimal number.
+func multiplyUnit(number string, unit time.Duration) *big.Int {
+	n, _ := new(big.Rat).SetString(number)
+	n.Mul(n, big.NewRat(int64(unit), 1))
+	return new(big.Int).Quo(n.Num(), n.Denom())
 }

@@ -2,10 +2,7 @@ package auditlog
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,9 +31,10 @@ func describeEvent(l *audit.Line) string {
 	if hasFailed {
 		template += " ({outcome}[: {code}])"
 	}
-	if !strings.Contains(template, "{count}") {
+	if !strings.Contains(template, "{count}") && !strings.Contains(template, "{logins}") {
 		template += "[; {count} earlier refused call(s) not logged]"
 	}
+	template += "[; reason: {reason}]"
 
 	plural := "s"
 	if l.Count == 1 {
@@ -55,7 +53,10 @@ func chooseTemplate(l *audit.Line) string {
 	}
 
 	for _, v := range variants {
-		if v.kind == kind && getField(l, v.field) == v.value {
+		if v.kind != kind {
+			continue
+		}
+		if value := getField(l, v.field); value == v.value || (v.value == anyValue && value != "") {
 			return v.template
 		}
 	}
@@ -111,10 +112,28 @@ func getField(l *audit.Line, name string) string {
 		return cmp.Or(l.Target, "a job") // a job that was refused has no number
 	case "credential":
 		return cmp.Or(l.After["key"], l.Op)
-	case "names":
-		return strings.Join(listChangedNames(l), ", ")
+	case "clients":
+		return cmp.Or(strings.ReplaceAll(l.After["from"], ",", ", "), l.Remote)
+	case "certificate":
+		return quoteText(l.After["certificate"])
+	case "reason":
+		return quoteText(l.Reason)
+	case "cause":
+		return cmp.Or(unseenCauses[audit.UnseenCause(l.Op)], l.Op)
+	case "grants":
+		return strings.Join(listWholeGrants(l), ", ")
 	case "changes":
 		return describeChanges(l)
+	case "contents":
+		return describeContents(l)
+	case "index":
+		if l.Index != 0 {
+			return strconv.FormatUint(l.Index, 10)
+		}
+	case "logins": // the line stands for its own login, too
+		if l.Count > 0 && l.After["first"] != "" {
+			return strconv.FormatUint(uint64(l.Count)+1, 10)
+		}
 	case "count":
 		if l.Count != 0 {
 			return strconv.FormatInt(l.Count, 10)
@@ -123,41 +142,10 @@ func getField(l *audit.Line, name string) string {
 	return ""
 }
 
-// listChangedNames returns the sorted names of the values that differ between l.Before and l.After.
-func listChangedNames(l *audit.Line) []string {
-	names := slices.AppendSeq(slices.Collect(maps.Keys(l.Before)), maps.Keys(l.After))
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return l.Before[name] == l.After[name] })
-}
-
-// describeChanges lists the values that changed, as in "voter: false -> true".
-func describeChanges(l *audit.Line) string {
-	var changes []string
-	for _, name := range listChangedNames(l) {
-		was, is := getField(l, "before."+name), getField(l, "after."+name)
-		changes = append(changes, fmt.Sprintf("%s %s -> %s", name, cmp.Or(was, "none"), cmp.Or(is, "none")))
+// quoteText returns a free text in quotes, so that it cannot pass for a part of the description. It returns "" for "".
+func quoteText(text string) string {
+	if text == "" {
+		return ""
 	}
-	return strings.Join(changes, "; ")
-}
-
-// personIsSubject lists the events whose field "person" says whom the event concerns, not who caused it.
-var personIsSubject = []audit.Act{audit.PersonListed, audit.PersonChanged, audit.SessionsEnded, audit.ProcessesEnded, audit.RevokedKeyUsed}
-
-// followsFromMap lists the events that a new map causes. Their calling node has only passed the map on.
-var followsFromMap = []audit.Act{audit.MapAccepted, audit.PersonChanged, audit.NodeAccess, audit.HostKeysChanged}
-
-// nameCaller says who caused the event, or returns "-" if a daemon acted on its own. nodeNames maps the
-// UUIDs of nodes to their names.
-func nameCaller(l *audit.Line, nodeNames map[string]string) string {
-	switch {
-	case l.Person != "" && !slices.Contains(personIsSubject, l.Act):
-		return l.Person
-	case l.Actor != "":
-		return strings.TrimSuffix(l.Actor, " (local socket)")
-	case l.PeerNode != "" && !slices.Contains(followsFromMap, l.Act):
-		return "node " + cmp.Or(nodeNames[l.PeerNode], l.PeerNode)
-	case l.Act == audit.SSHLogin, l.Remote != "" && l.Outcome != audit.OK:
-		return "unknown"
-	}
-	return "-"
+	return strconv.Quote(text)
 }

@@ -73,9 +73,11 @@ func TestTemplatesAreWellFormed(t *testing.T) {
 	for _, v := range variants {
 		templates = append(templates, "{"+v.field+"}"+v.template)
 	}
-	full := audit.Line{Act: "a", Outcome: "o", Daemon: "d", Person: "p", Remote: "r", Op: "o", Target: "t", Count: 1, After: audit.Values{"k": "v"}}
+	full := audit.Line{Act: "a", Outcome: "o", Daemon: "d", Person: "p", Remote: "r", Op: "o", Target: "t", Count: 1, Index: 1, Reason: "r"}
+	full.After = audit.Values{"first": "f", "certificate": "c"}
+	grants := audit.Line{After: audit.Values{"web": "{}"}}
 	for _, match := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(strings.Join(templates, ""), -1) {
-		if getField(&full, match[1]) == "" {
+		if getField(&full, match[1])+getField(&grants, match[1]) == "" {
 			t.Errorf("a template has the unknown field %s", match[0])
 		}
 	}
@@ -98,7 +100,7 @@ func TestDescribeEvent(t *testing.T) {
 		},
 		{
 			`"act":"change_committed","op":"params-change","before":{"a":"1","b":"2"},"after":{"a":"3","c":"4"}`,
-			"-", "changed the cluster's settings: a 1 -> 3; b 2 -> none; c none -> 4",
+			"-", "changed the cluster's settings: a 1 -> 3; b 2 -> default; c default -> 4",
 		},
 		{`"act":"change_committed","op":"node-certs identity","target":"n1"`, "-", "updated the certificates of n1"},
 		{
@@ -118,6 +120,86 @@ func TestDescribeEvent(t *testing.T) {
 		},
 		{`"act":"deny","target":"{op}[(s)]","op":"x"`, "-", "locked {op}[(s)] out of this node"},
 
+		// Absent limits and other absent values.
+		{
+			`"act":"change_committed","op":"admin","target":"ivy","before":{"on":"none","from":"10.0.0.0/8","until":"T","recipient":"R"}`,
+			"-", "changed the administrator ivy: from 10.0.0.0/8 -> anywhere; on none -> all; recipient R -> none; until T -> never",
+		},
+		{`"act":"change_committed","op":"admin","target":"ivy","after":{"on":"none"}`, "-", "changed the administrator ivy: on all -> none"},
+		{
+			`"act":"person_changed","op":"changed","target":"ivy","before":{"scoped":"yes"},"after":{"from":"::1/128"}`,
+			"-", "the access of ivy changed: from anywhere -> ::1/128; scoped yes -> no",
+		},
+		{`"act":"change_committed","op":"node-change","target":"n1","after":{"held":"true"}`, "-", "changed the node n1: held false -> true"},
+		{`"act":"change_committed","op":"params-change","before":{"master_address":"A"}`, "-", "changed the cluster's settings: master_address A -> none"},
+
+		// Logins.
+		{`"act":"ssh_login","after":{"key":"K","comment":"alice"}`, `key "alice"`, "logged in over SSH with K"},
+		{`"act":"ssh_login","after":{"key":"K","comment":"\" alice\n"}`, `key "\" alice\n"`, "logged in over SSH with K"},
+		{
+			`"act":"ssh_login","after":{"key":"K","comment":"` + strings.Repeat("é", 99) + `"}`,
+			`key "` + strings.Repeat("é", 19) + `..."`, "logged in over SSH with K",
+		},
+		{
+			`"act":"ssh_login","after":{"key":"K","comment":"c","certificate":"alice","serial":"7"}`,
+			`certificate "alice"`, `logged in over SSH with K and the certificate "alice", serial 7`,
+		},
+		{`"act":"ssh_login","person":"bob","after":{"key":"K","certificate":"alice"}`, "bob", `logged in over SSH with K and the certificate "alice"`},
+		{
+			`"act":"ssh_login","person":"bob","remote":"B:1","count":11,"after":{"key":"K","first":"T1","last":"T2","from":"A,B"}`,
+			"bob", "12 logins from T1 to T2 over SSH from A, B with K",
+		},
+
+		// Gaps and unmanaged keys.
+		{
+			`"act":"log_continued","daemon":"noded","after":{"first":"T"}`,
+			"-", "noded's audit log continues in a new file; the previous one began at T",
+		},
+		{
+			`"act":"logins_unseen","op":"log-level","after":{"first":"T1","last":"T2"}`,
+			"-", "noded could not see logins from T1 to T2: sshd's LogLevel is below INFO",
+		},
+		{`"act":"logins_unseen","op":"new-cause","after":{"first":"T"}`, "-", "noded has not been able to see logins since T: new-cause"},
+		{
+			`"act":"changes_skipped","index":90,"after":{"first":"12"}`,
+			"-", "this node did not log the changes after the Raft entry 12, up to 90; other candidates may have them",
+		},
+		{`"act":"lines_lost","daemon":"noded","outcome":"failed","count":2`, "-", "could not write 2 lines of noded's audit log (failed)"},
+		{
+			`"act":"lines_lost","daemon":"noded","outcome":"failed","after":{"first":"T"}`,
+			"-", "noded's audit log may lack lines from T on, because the disk reported an error (failed)",
+		},
+		{`"act":"unmanaged_key","op":"added","target":"/k:2","after":{"key":"K","comment":"c"}`, "-", "the unmanaged key K (c) in /k:2 gained access"},
+		{`"act":"unmanaged_key","op":"removed","target":"/k:2","before":{"key":"K"}`, "-", "the unmanaged key K was removed from /k:2"},
+
+		// Differences of lists and grants, and reasons.
+		{
+			`"act":"change_committed","op":"node-change","target":"n1","reason":"a; {op}\"",` +
+				`"before":{"tags_removed":"[\"web\"]"},"after":{"tags_added":"[\"db\",\"a, b\"]"}`,
+			"-", `changed the node n1: tags added: db, "a, b"; tags removed: web; reason: "a; {op}\""`,
+		},
+		{
+			`"act":"change_committed","op":"cluster-change","after":{"tags_added":"[\"prod\"]"}`,
+			"-", "changed the cluster's name, tags or job queue: tags added: prod",
+		},
+		{
+			`"act":"change_committed","op":"grants","target":"web","after":{"grant":"added","secret":"s","to_added":"[\"all\"]"}`,
+			"-", "added the grant web: secret s; recipients all",
+		},
+		{
+			`"act":"change_committed","op":"grants","target":"web","before":{"to_removed":"[\"all\"]"},"after":{"grant":"removed"}`,
+			"-", "removed the grant web, which had: recipients all",
+		},
+		{
+			`"act":"change_committed","op":"grants","target":"web","before":{"seconds":"60","to_removed":"[\"admin:ivy\"]"},` +
+				`"after":{"seconds":"90","people":"[\"admin:bob\"]"}`,
+			"-", "changed the grant web: seconds 60 -> 90; recipients removed: admin:ivy",
+		},
+		{`"act":"change_committed","op":"grants","after":{"authorities_added":"[\"db\"]"}`, "-", "changed the grants: authorities added: db"},
+
+		// Release 0.10.0 logged whole grants.
+		{`"act":"change_committed","op":"grants","before":{"people":"{}"},"after":{"web":"{\"name\""}`, "-", "changed the grants people, web"},
+
 		// A later release wrote these lines.
 		{`"act":"key_minted","target":"n1","after":{"bits":"9"},"count":2`, "-", "event key_minted on n1: bits none -> 9, count 2"},
 		{`"act":"change_committed","op":"mint","target":"n1"`, "-", "made the change mint to n1"},
@@ -129,6 +211,18 @@ func TestDescribeEvent(t *testing.T) {
 		}
 		if who, what := nameCaller(&l, map[string]string{"u1": "n1"}), describeEvent(&l); who != c.who || what != c.what {
 			t.Errorf("%s:\n got %s: %s\nwant %s: %s", c.line, who, what, c.who, c.what)
+		}
+	}
+}
+
+func TestEveryCauseOfUnseenLoginsHasWords(t *testing.T) {
+	text, err := os.ReadFile("../../../internal/report/audit/unseen.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(`UnseenCause = "([^"]+)"`).FindAllSubmatch(text, -1) {
+		if unseenCauses[audit.UnseenCause(match[1])] == "" {
+			t.Errorf("add the cause %s to unseenCauses in words.go", match[1])
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -13,32 +14,25 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli/core"
-	"rolekey/tools/cli/jobresult"
 	"rolekey/tools/console"
 )
-
-// maxCallerWidth limits the column "Who", so that one long value cannot widen the whole table.
-const maxCallerWidth = 48
 
 // eventsCommand holds the options of "gnt-cluster audit".
 type eventsCommand struct {
 	app             *core.App
 	since, until    string
 	person, request string
+	about           string
 	nodes, events   []string
 	limit           int
-	table           console.Table[event]
-}
-
-// event is a row of the table.
-type event struct {
-	audit.Line
-	caller string
+	table           console.Table[row]
 }
 
 // NewCommand returns the command "gnt-cluster audit".
@@ -50,6 +44,7 @@ func NewCommand(a *core.App) *cobra.Command {
 		Example: `  gnt-cluster audit
   gnt-cluster audit --event ssh_login --since 7d
   gnt-cluster audit --person bob --since 2027-03-01 --until 2027-03-31
+  gnt-cluster audit --about node4 --since yesterday
   gnt-cluster audit -o +request
   gnt-cluster audit --request 5f0c9d1be7a24c63`,
 		Args: core.ExactArgs(0),
@@ -57,9 +52,10 @@ func NewCommand(a *core.App) *cobra.Command {
 	})
 
 	flags := cmd.Flags()
-	flags.StringVar(&c.since, "since", "", "begin at `TIME`, such as 2027-03-01 or 7d for seven days ago (default: 24 hours before the end)")
-	flags.StringVar(&c.until, "until", "", "end at TIME; a date includes that day (default: now)")
+	flags.StringVar(&c.since, "since", "", "begin at `TIME`, such as 2027-03-01, yesterday or 7d for seven days ago (default: 24 hours before the end or now)")
+	flags.StringVar(&c.until, "until", "", "end at TIME; a date, today or yesterday includes that day (default: now)")
 	flags.StringVar(&c.person, "person", "", "show only what `PERSON` did, and what was done to them")
+	flags.StringVar(&c.about, "about", "", "show only the events that concern `NODE`, whichever node has logged them")
 	flags.StringSliceVar(&c.nodes, "node", nil, "read only the logs of NODE (repeatable)")
 	flags.StringSliceVar(&c.events, "event", nil, "show only `EVENT`, such as ssh_login or change_committed (repeatable)")
 	flags.StringVar(&c.request, "request", "", "show only the events of one `REQUEST`; -o +request shows the IDs")
@@ -75,19 +71,19 @@ func NewCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-func newEventTable() console.Table[event] {
-	column := func(name, title string, text func(event) string) console.Column[event] {
-		return console.Column[event]{Name: name, Title: title, Text: text}
+func newEventTable() console.Table[row] {
+	column := func(name, title string, text func(row) string) console.Column[row] {
+		return console.Column[row]{Name: name, Title: title, Text: text}
 	}
-	return console.Table[event]{
+	return console.Table[row]{
 		Defaults: []string{"time", "node", "who", "what"},
-		Columns: []console.Column[event]{
-			column("time", "Time", func(e event) string { return console.FormatTime(e.Time) }),
-			column("node", "Node", func(e event) string { return e.Node }),
-			column("who", "Who", func(e event) string { return safetext.CutText(e.caller, maxCallerWidth, "...") }),
-			column("what", "What", func(e event) string { return describeEvent(&e.Line) }),
-			column("event", "Event", func(e event) string { return string(e.Act) }),
-			column("request", "Request", func(e event) string { return cmp.Or(e.RequestID, "-") }),
+		Columns: []console.Column[row]{
+			column("time", "Time", func(r row) string { return console.FormatTime(r.time) }),
+			column("node", "Node", func(r row) string { return r.node }),
+			column("who", "Who", func(r row) string { return safetext.CutText(r.who, maxCallerWidth, "...") }),
+			column("what", "What", func(r row) string { return r.what }),
+			column("event", "Event", func(r row) string { return string(r.act) }),
+			column("request", "Request", func(r row) string { return cmp.Or(r.request, "-") }),
 		},
 	}
 }
@@ -113,7 +109,7 @@ func (c *eventsCommand) run(ctx context.Context) error {
 		return err
 	}
 	if err := fetchAnswer(ctx, a, "/2/audit/events", c.buildParameters(p), &answer, searchHere); err != nil {
-		return err
+		return c.explainRefusal(err)
 	}
 
 	if !a.AsJSON {
@@ -122,14 +118,19 @@ func (c *eventsCommand) run(ctx context.Context) error {
 		}
 	}
 	document := map[string][]wire.AuditLine{"events": append([]wire.AuditLine{}, answer.Events...)}
-	return a.End(ctx, jobresult.Ending{JSON: document, Findings: answer.Findings, Verdict: incompleteVerdict})
+	return endSearch(ctx, a, document, answer.Findings, len(answer.Events) == 0)
 }
 
 // buildQuery checks the options, and returns them as a query.
-func (c *eventsCommand) buildQuery(p period) (auditsearch.Query, error) {
-	q := auditsearch.Query{Since: p.since.time, Until: p.until.time, Person: c.person, RequestID: c.request, Limit: c.limit}
+func (c *eventsCommand) buildQuery(p usertext.Period) (auditsearch.Query, error) {
+	q := auditsearch.Query{Since: p.Since.Time, Until: p.Until.Time, Person: c.person, RequestID: c.request, Limit: c.limit}
 	if c.limit < 1 || c.limit > auditsearch.MaxLimit {
 		return q, console.UsageErrorf("--limit %d: want a number from 1 to %d", c.limit, auditsearch.MaxLimit)
+	}
+
+	q.About = core.NormalizeName(c.about)
+	if id, err := cluster.ParseUUID(q.About); err == nil {
+		q.AboutID = id
 	}
 
 	for _, name := range c.events {
@@ -143,13 +144,16 @@ func (c *eventsCommand) buildQuery(p period) (auditsearch.Query, error) {
 }
 
 // buildParameters returns the options as parameters for the remote API.
-func (c *eventsCommand) buildParameters(p period) url.Values {
+func (c *eventsCommand) buildParameters(p usertext.Period) url.Values {
 	values := url.Values{"node": c.nodes, "event": c.events}
-	values.Set("since", p.since.formatParameter())
-	values.Set("until", p.until.formatParameter())
+	values.Set("since", formatParameter(p.Since))
+	values.Set("until", formatParameter(p.Until))
 	values.Set("limit", strconv.Itoa(c.limit))
 	if c.person != "" {
 		values.Set("person", c.person)
+	}
+	if c.about != "" {
+		values.Set("about", c.about)
 	}
 	if c.request != "" {
 		values.Set("request", c.request)
@@ -157,9 +161,19 @@ func (c *eventsCommand) buildParameters(p period) url.Values {
 	return values
 }
 
+// explainRefusal adds a hint to the error of a search if the master may be too old for it. The command has checked
+// all values, so a master that calls the request malformed most likely does not know the parameter "about".
+func (c *eventsCommand) explainRefusal(err error) error {
+	refusal, ok := errors.AsType[*cluster.Error](err)
+	if !ok || c.about == "" || refusal.Code != cluster.CodeBadFormat {
+		return err
+	}
+	return refusal.WithHint("--about needs Rolekey 0.11.0 or later on the master; with an older one, look for the node's name in the output")
+}
+
 // selectColumns returns the requested columns. With -o +FIELDS, the column "what" stays last, because
 // it is by far the widest.
-func (c *eventsCommand) selectColumns() ([]console.Column[event], error) {
+func (c *eventsCommand) selectColumns() ([]console.Column[row], error) {
 	if c.app.AsJSON && c.table.IsCustom() {
 		return nil, console.UsageErrorf("--json prints the whole events, so it does not work with -o, --no-headers or --separator")
 	}
@@ -172,32 +186,47 @@ func (c *eventsCommand) selectColumns() ([]console.Column[event], error) {
 }
 
 // printEvents prints the table, and says which period it covers.
-func (c *eventsCommand) printEvents(ctx context.Context, columns []console.Column[event], lines []wire.AuditLine, p period) error {
-	if len(lines) == 0 {
-		c.app.PrintNote("No events match %s. --since sets another start, such as 30d.", p)
+func (c *eventsCommand) printEvents(ctx context.Context, columns []console.Column[row], events []wire.AuditLine, p usertext.Period) error {
+	if len(events) == 0 {
+		c.explainEmptyAnswer(p)
 		return nil
 	}
 
-	rows := make([]event, len(lines))
-	for i, line := range lines {
-		if err := json.Unmarshal(line, &rows[i].Line); err != nil {
+	lines := make([]audit.Line, len(events))
+	for i, text := range events {
+		if err := json.Unmarshal(text, &lines[i]); err != nil {
 			return fmt.Errorf("read an event: %w", err)
 		}
 	}
 
 	nodeNames := map[string]string{}
-	if slices.ContainsFunc(rows, func(e event) bool { return e.PeerNode != "" }) {
+	if slices.ContainsFunc(lines, func(l audit.Line) bool { return l.PeerNode != "" }) {
 		nodeNames = fetchNodeNames(ctx, c.app)
 	}
-	for i := range rows {
-		rows[i].caller = nameCaller(&rows[i].Line, nodeNames)
-	}
 
+	var rows []row
+	var hasFoldedRefusals bool
+	for _, group := range foldLines(lines, !slices.Contains(c.events, string(audit.RPCRefused))) {
+		rows = append(rows, makeRow(group, nodeNames))
+		hasFoldedRefusals = hasFoldedRefusals || (len(group) > 1 && group[0].Act == audit.RPCRefused)
+	}
 	if err := console.WriteRows(c.app.Out, c.table.Format, columns, rows); err != nil {
 		return err
 	}
-	c.app.PrintNote("%d event(s) %s.", len(rows), p)
+
+	c.app.PrintNote("%d event(s) %s.", len(lines), describePeriod(p))
+	if hasFoldedRefusals {
+		c.app.PrintNote("Similar refused calls share a row; --event %s shows each.", audit.RPCRefused)
+	}
 	return nil
+}
+
+// explainEmptyAnswer says that no events match, and suggests other options.
+func (c *eventsCommand) explainEmptyAnswer(p usertext.Period) {
+	c.app.PrintNote("No events match %s. --since sets another start, such as 30d.", describePeriod(p))
+	if len(c.nodes) > 0 && c.about == "" {
+		c.app.PrintNote("--node selects whose logs are read. For the events that concern a node, use --about %s instead.", safetext.QuoteWord(c.nodes[0]))
+	}
 }
 
 // listActs returns all kinds of events, sorted by name.

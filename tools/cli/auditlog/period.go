@@ -2,85 +2,68 @@ package auditlog
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/console"
 )
 
-// defaultPeriod is the length of the period if --since is not given.
-const defaultPeriod = 24 * time.Hour
-
-// bound is the start or the end of a period.
-type bound struct {
-	time time.Time // by this machine's clock, if isRelative is set
-
-	// If isRelative is set, the user gave the bound as the duration "ago" before now.
-	isRelative bool
-	ago        time.Duration
-}
-
-// formatParameter formats b for the remote API. A duration stays a duration, so that the master's clock
-// decides, and a wrong clock on a workstation does not matter.
-func (b bound) formatParameter() string {
-	if b.isRelative {
-		return b.ago.String()
+// parsePeriod parses the values of --since and --until, which may be empty. Days, and times without an offset,
+// are in the time zone of now.
+func parsePeriod(sinceText, untilText string, now time.Time) (p usertext.Period, err error) {
+	since, err := parseMoment("since", sinceText, now)
+	if err != nil {
+		return p, err
 	}
-	return b.time.UTC().Format(time.RFC3339Nano)
-}
-
-// period is the time that a search covers. It includes its start, but not its end.
-type period struct{ since, until bound }
-
-// String describes the period for messages.
-func (p period) String() string {
-	return fmt.Sprintf("from %s to %s", console.FormatTime(p.since.time), console.FormatTime(p.until.time))
-}
-
-// parsePeriod parses the values of --since and --until, which may be empty. Times without an offset are
-// in the time zone of now. A date in --until includes that day.
-func parsePeriod(since, until string, now time.Time) (p period, err error) {
-	p.until = bound{time: now, isRelative: true}
-	if until != "" {
-		if p.until, err = parseBound("until", until, now); err != nil {
-			return p, err
-		}
-		if isDate(until) {
-			p.until.time = p.until.time.AddDate(0, 0, 1)
-		}
+	until, err := parseMoment("until", untilText, now)
+	if err != nil {
+		return p, err
 	}
 
-	p.since = bound{p.until.time.Add(-defaultPeriod), p.until.isRelative, p.until.ago + defaultPeriod}
-	if since != "" {
-		if p.since, err = parseBound("since", since, now); err != nil {
-			return p, err
-		}
-	}
-
-	if !p.since.time.Before(p.until.time) {
-		return p, console.UsageErrorf("The period %s is empty: --since must be earlier than --until, whose default is now", p)
+	p = usertext.MakePeriod(since, until, now)
+	if !p.Since.Time.Before(p.Until.Time) {
+		return p, console.UsageErrorf("The period %s is empty: --since must be earlier than --until, whose default is now", describePeriod(p))
 	}
 	return p, nil
 }
 
-// parseBound parses the value of an option that is either a time or a duration before now.
-func parseBound(option, text string, now time.Time) (bound, error) {
-	if t, err := usertext.ParseTime(text, now.Location()); err == nil {
-		return bound{time: t}, nil
+// parseMoment parses the value of an option. It returns the zero Moment for an empty text.
+func parseMoment(option, text string, now time.Time) (usertext.Moment, error) {
+	if text == "" {
+		return usertext.Moment{}, nil
 	}
 
-	ago, err := usertext.ParseDuration(text)
-	if err != nil || ago < 0 {
-		return bound{}, console.UsageErrorf("--%s %.40q: %v, or a duration before now such as 12h or 7d", option, text, usertext.ErrTime)
+	m, err := usertext.ParseMoment(text, now)
+	if err != nil {
+		return m, console.UsageErrorf("--%s %.40q: %v", option, text, err)
 	}
-	return bound{now.Add(-ago), true, ago}, nil
+	return m, nil
 }
 
-// isDate reports whether text is a date without a time of day, in a form that usertext.ParseTime accepts.
-func isDate(text string) bool {
-	text = strings.TrimRight(strings.TrimSpace(text), " ZUTC")
-	_, errLong := time.Parse(time.DateOnly, text)
-	_, errShort := time.Parse("20060102", text)
-	return errLong == nil || errShort == nil
+// parseDay parses the value of --on, and returns the beginning of that day in UTC.
+func parseDay(text string, now time.Time) (time.Time, error) {
+	today := now.UTC().Format(time.DateOnly)
+	if text == "" {
+		return time.Time{}, console.UsageErrorf("Give the day with --on DATE, such as --on %s or --on yesterday", today)
+	}
+
+	day, err := usertext.ParseDay(text, now)
+	if err != nil || day.Unix() < 0 {
+		return day, console.UsageErrorf(`--on %.40q: want a day in UTC, such as %s, today, yesterday or "2 days ago"`, text, today)
+	}
+	return day, nil
+}
+
+// formatParameter formats m for the remote API, in a form that the masters of all releases accept. A duration stays
+// a duration, so that the master's clock decides, and a wrong clock on a workstation does not matter.
+func formatParameter(m usertext.Moment) string {
+	if m.IsRelative {
+		return m.Ago.String()
+	}
+	return m.Time.UTC().Format(time.RFC3339Nano)
+}
+
+// describePeriod describes p for messages.
+func describePeriod(p usertext.Period) string {
+	return fmt.Sprintf("from %s to %s", console.FormatTime(p.Since.Time), console.FormatTime(p.Until.Time))
 }

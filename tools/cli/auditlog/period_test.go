@@ -16,6 +16,12 @@ func TestParsePeriod(t *testing.T) {
 		{"", "2027-03-01 UTC", "2027-03-01T00:00:00Z 2027-03-02T00:00:00Z"},
 		{"", "2027-03-01 00:00", "2027-02-27T23:00:00Z 2027-02-28T23:00:00Z"},
 		{"2027-03-01T18:00:00.5Z", "2027-03-01 20:00:00 +0100", "2027-03-01T18:00:00.5Z 2027-03-01T19:00:00Z"},
+		{"", "2027-03-31", "24h0m0s 2027-03-31T23:00:00Z"},
+		{"", "today", "24h0m0s 2027-03-10T23:00:00Z"},
+		{"", "Yesterday", "2027-03-08T23:00:00Z 2027-03-09T23:00:00Z"},
+		{"yesterday", "now", "2027-03-08T23:00:00Z 0s"},
+		{"today", "2 hours ago", "2027-03-09T23:00:00Z 2h0m0s"},
+		{"", "+1h", "error"},
 		{"1d", "2d", "error"},
 		{"2027-03-11", "", "error"},
 		{"-7d", "", "error"},
@@ -24,7 +30,7 @@ func TestParsePeriod(t *testing.T) {
 	} {
 		got := "error"
 		if p, err := parsePeriod(c.since, c.until, now); err == nil {
-			got = p.since.formatParameter() + " " + p.until.formatParameter()
+			got = formatParameter(p.Since) + " " + formatParameter(p.Until)
 		}
 		if got != c.want {
 			t.Errorf("--since %q --until %q: %s, want %s", c.since, c.until, got, c.want)

@@ -12,9 +12,6 @@ import (
 	"rolekey/tools/console"
 )
 
-// incompleteVerdict introduces the findings of a search that has not covered all logs.
-const incompleteVerdict = "The answer is incomplete."
-
 // searchStatus is what a terminal shows that the command is waiting for.
 const searchStatus = "the search of the audit logs"
 

@@ -19,6 +19,9 @@ const (
 	unknownChange = "made/make the change {op}[ to {target}][: {changes}]"
 )
 
+// certificateNote is the part of a login's template that names its SSH certificate.
+const certificateNote = "[ and the certificate {certificate}][, serial {after.serial}]"
+
 // actTemplates holds the template for each kind of event.
 var actTemplates = map[audit.Act]string{
 	audit.DaemonStarted: "{daemon} started[, version {op}]",
@@ -27,6 +30,7 @@ var actTemplates = map[audit.Act]string{
 	audit.RPCServed:     "called/call {daemon} ({op})",
 	audit.MapOverruled:  "a recovery overruled the newer map {before.version}[ of {target}]",
 	audit.LinesLost:     "wrote/write {count} line(s) of {daemon}'s audit log",
+	audit.LogContinued:  "{daemon}'s audit log continues in a new file[; the previous one began at {after.first}]",
 	audit.LinesLeftOut:  "the rate limit kept {count} refused call(s) out of {daemon}'s audit log",
 
 	audit.MapAccepted: "map {after.version} took effect[; new candidates: {after.candidates_added}]" +
@@ -40,7 +44,8 @@ var actTemplates = map[audit.Act]string{
 	audit.KeysRepaired:       "undid/undo somebody's change to {target}[ ({count} time(s))]",
 	audit.KeyLineDisabled:    "disabled/disable the key {before.key} in {target}[:{before.line}]",
 	audit.SessionsEnded:      "closed/close an SSH connection[ of {person}][ from {remote}], because its key was revoked",
-	audit.SSHLogin:           "logged in over SSH[ from {remote}] with {credential}[; {count} earlier login(s) not logged]",
+	audit.SSHLogin:           "logged in over SSH[ from {remote}] with {credential}" + certificateNote + "[; {count} earlier login(s) not logged]",
+	audit.LoginsUnseen:       "noded could not see logins from {after.first} to {after.last}[: {cause}]",
 	audit.ProcessesEnded:     "stopped/stop the processes of {target}[ of {person}][: {before.processes}]",
 	audit.AccessListed:       "listed/list who can log in",
 	audit.PersonListed:       "{target} has access[ from {after.from}][ until {after.until}][; locked out: {after.denied}]",
@@ -65,6 +70,7 @@ var actTemplates = map[audit.Act]string{
 	audit.MasterBegan:      "this node became the master[ ({op})]",
 	audit.MasterEnded:      "this node stopped being the master[ ({op})]",
 	audit.ChangeCommitted:  unknownChange, // changeTemplates has the known kinds
+	audit.ChangesSkipped:   "this node did not log the changes after the Raft entry {after.first}[, up to {index}]; other candidates may have them",
 	audit.JobSubmitted:     "submitted/submit {job}[: {op}]",
 	audit.JobEnded:         "{job} ended[: {op}]",
 	audit.JobCanceled:      "canceled/cancel {job}[: {op}]",
@@ -101,7 +107,7 @@ var changeTemplates = map[string]string{
 	state.KindFeatureLevel:       "raised/raise the feature level",
 	state.KindGossipChange:       "replaced/replace the gossip key",
 	state.KindRecoveryChange:     "changed/change the recovery keys",
-	state.KindClusterChange:      "changed/change the cluster's name, tags or job queue",
+	state.KindClusterChange:      "changed/change the cluster's name, tags or job queue[: {changes}]",
 	state.KindNodeChange:         "changed/change the node {target}[: {changes}]",
 	state.KindNodeAddress:        "changed/change the name or address of {target}[: {changes}]",
 	state.KindNodeCerts:          "updated/update the certificates of {target}",
@@ -120,7 +126,7 @@ var changeTemplates = map[string]string{
 	state.KindAdmin:              "changed/change the administrator {target}[: {changes}]",
 	state.KindAdmins:             "changed/change the administrators",
 	state.KindLock:               "changed/change how the candidates' data is locked",
-	state.KindGrants:             "changed/change the grants[ {names}]",
+	state.KindGrants:             "changed/change the grants[: {changes}]",
 	state.KindGrantValue:         "changed/change the {target}",
 	state.KindGrantIssue:         "recorded/record certificates for services",
 	state.KindPersonIssue:        "issued/issue a certificate to {target}[ for the grant {after.grant}]",
@@ -148,6 +154,9 @@ type variant struct {
 	template     string
 }
 
+// anyValue is the value of a variant that applies if its field is not empty.
+const anyValue = "*"
+
 // variants takes precedence over the other tables. The first variant that applies is used.
 var variants = []variant{
 	{string(audit.RevokedKeyUsed), "outcome", "failed", "dated/date a login to {target} that may have used a revoked key of {before.holder}"},
@@ -158,16 +167,36 @@ var variants = []variant{
 	{string(audit.NodeAccess), "op", "removed", "the node {target} lost access"},
 	{string(audit.NodeAccess), "op", "changed", "the SSH keys of the node {target} changed"},
 	{string(audit.UnmanagedKey), "outcome", "failed", "listed/list all keys that sshd may accept"},
+	{string(audit.UnmanagedKey), "op", "added", "the unmanaged key {after.key}[ ({after.comment})] in {target} gained access[ until {after.until}]"},
+	{string(audit.UnmanagedKey), "op", "removed", "the unmanaged key {before.key}[ ({before.comment})] was removed from {target}"},
+	{string(audit.SSHLogin), "logins", anyValue, "{logins} logins from {after.first} to {after.last} over SSH[ from {clients}] with {credential}" + certificateNote},
+	{string(audit.LoginsUnseen), "after.last", "", "noded has not been able to see logins[ since {after.first}][: {cause}]"},
+	{string(audit.LinesLost), "count", "", "{daemon}'s audit log may lack lines[ from {after.first} on], because the disk reported an error"},
 	{string(audit.PersonChanged), "op", "added", "{target} gained access[ from {after.from}][ until {after.until}][; locked out: {after.denied}]"},
 	{string(audit.PersonChanged), "op", "removed", "{target} lost access"},
 	{string(audit.Deny), "after.denied", "false", "ended/end the lockout of {target} on this node"},
 	{string(audit.Evict), "after.evicted", "false", "made/make this node accept {target} again"},
 	{string(audit.JobSubmitted), "after.ignore_hooks", "true", "submitted/submit {job} with --ignore-hooks[: {op}]"},
 
-	{state.KindAdmin, "after.administrator", "added", "added/add the administrator {target}[ on {after.on}][ until {after.until}]"},
+	{state.KindAdmin, "after.administrator", "added", "added/add the administrator {target}[ on {after.on}][ from {after.from}][ until {after.until}]"},
 	{state.KindAdmin, "after.administrator", "removed", "removed/remove the administrator {target}"},
+	{state.KindGrants, "after.grant", "added", "added/add the grant {target}[: {contents}]"},
+	{state.KindGrants, "after.grant", "removed", "removed/remove the grant {target}[, which had: {contents}]"},
+	{state.KindGrants, "target", anyValue, "changed/change the grant {target}[: {changes}]"},
+	{state.KindGrants, "grants", anyValue, "changed/change the grants {grants}"},
 	{state.KindNodeChange, "after.role", "master-candidate", "promoted/promote {target} to master candidate"},
 	{state.KindNodeChange, "after.role", "drained", "drained/drain {target}"},
 	{state.KindNodeChange, "after.role", "offline", "set/set {target} offline"},
 	{state.KindNodeChange, "before.role", "master-candidate", "demoted/demote {target}"},
+}
+
+// unseenCauses explains each cause of the event logins_unseen.
+var unseenCauses = map[audit.UnseenCause]string{
+	audit.UnseenLogLevel:       "sshd's LogLevel is below INFO",
+	audit.UnseenJournalLevel:   "journald's MaxLevelStore is below info",
+	audit.UnseenJournalStorage: "journald stores no entries",
+	audit.UnseenNoLine:         "a login had no line in the journal",
+	audit.UnseenJournalLost:    "the journal lost entries before noded had read them",
+	audit.UnseenNoSystemd:      "the machine has no systemd journal",
+	audit.UnseenNoSSHSetup:     "the cluster was created with --no-ssh-setup",
 }
