@@ -84,34 +84,39 @@ case "$*" in
 esac
 `
 
-// TestLogrotate: after a rotation each running daemon opens its file again. If that fails,
-// logrotate fails, too.
+// TestLogrotate: after a rotation, a running daemon opens its file again. If that fails, logrotate fails, too.
 func TestLogrotate(t *testing.T) {
-	_, script, _ := strings.Cut(read(t, "logrotate.conf"), "postrotate\n")
-	script, _, found := strings.Cut(script, "endscript")
-	if !found {
-		t.Fatal("no script")
-	}
-	for _, c := range []struct {
-		idle, broken, told string
-		ok                 bool
-	}{
-		{"", "", "rolekey-noded rolekey-masterd", true},
-		{"rolekey-masterd", "", "rolekey-noded", true},
-		{"rolekey-noded", "", "rolekey-masterd", true},
-		{"", "rolekey-noded", "rolekey-noded rolekey-masterd", false},
-		{"", "rolekey-masterd", "rolekey-noded rolekey-masterd", false},
-	} {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(oldSystemctl), 0o700); err != nil {
-			t.Fatal(err)
+	for _, daemon := range []string{"noded", "masterd"} {
+		_, rule, _ := strings.Cut(read(t, "logrotate.conf"), "/"+daemon+"-audit.log {\n")
+		_, script, _ := strings.Cut(rule, "postrotate\n")
+		script, _, found := strings.Cut(script, "endscript")
+		if !found {
+			t.Fatalf("no script for %s", daemon)
 		}
-		told := filepath.Join(dir, "told")
-		cmd := exec.Command("/bin/sh", "-c", script)
-		cmd.Env = []string{"PATH=" + dir + ":/bin:/usr/bin", "IDLE=" + c.idle, "BROKEN=" + c.broken, "TOLD=" + told}
-		out, err := cmd.CombinedOutput()
-		if got := strings.Join(strings.Fields(read(t, told)), " "); got != c.told || (err == nil) != c.ok {
-			t.Errorf("%+v: told %q, %v, %s", c, got, err, out)
+
+		unit := "rolekey-" + daemon
+		for _, c := range []struct {
+			idle, broken, told string
+			ok                 bool
+		}{
+			{"", "", unit, true},
+			{unit, "", "", true},
+			{"", unit, unit, false},
+		} {
+			dir := t.TempDir()
+			told, log := filepath.Join(dir, "told"), filepath.Join(dir, "log")
+			for path, text := range map[string]string{filepath.Join(dir, "systemctl"): oldSystemctl, told: "", log: "new", log + ".1": "old"} {
+				if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			cmd := exec.Command("/bin/sh", "-c", script, "logrotate_script", log, log+".1")
+			cmd.Env = []string{"PATH=" + dir + ":/bin:/usr/bin", "IDLE=" + c.idle, "BROKEN=" + c.broken, "TOLD=" + told}
+			out, err := cmd.CombinedOutput()
+			if got := strings.TrimSpace(read(t, told)); got != c.told || (err == nil) != c.ok || read(t, log) != "new" {
+				t.Errorf("%+v: told %q, left %q in the log, %v, %s", c, got, read(t, log), err, out)
+			}
 		}
 	}
 }
