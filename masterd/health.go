@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"go.uber.org/zap"
+
 	"rolekey/cluster"
 	"rolekey/masterd/access"
 	"rolekey/masterd/health"
@@ -15,6 +17,16 @@ import (
 // AssessHealth implements rapi.Backend.
 func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 	return d.addStall(d.assess(st, (*leader.Leader).AssessHealth))
+}
+
+func (d *Daemon) isAuditFailing() bool { return !d.audit.FindFailure().IsZero() }
+
+// ReportUnwrittenAudit says in the daemon's own log if the audit log could not write its last lines. Call it after
+// Run has returned.
+func (d *Daemon) ReportUnwrittenAudit() {
+	if since := d.audit.FindFailure(); !since.IsZero() {
+		d.log.Error("the last lines of the audit log are lost, because it could not be written", zap.Time("since", since))
+	}
 }
 
 // addStall adds a finding to the assessment if the cluster is stalled and cannot make changes, and sets

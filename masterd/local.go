@@ -21,7 +21,13 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
 		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // stays zero if the parameter is absent
 		err := d.noded.Take(ctx, v)
-		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.mapForStaleNoded(v), Locked: d.locked(), Starting: d.starting()}, err
+		return rpc.LocalViewAnswer{
+			Recovered:  d.recovery.News(v.Map),
+			News:       d.mapForStaleNoded(v),
+			Locked:     d.locked(),
+			Starting:   d.starting(),
+			AuditFails: d.isAuditFailing(),
+		}, err
 	})
 
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRevive, d.revive)
@@ -146,6 +152,9 @@ func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	if c := d.vault.Certificate(); c != nil {
 		reply.Client = append(reply.Client, cluster.DigestOf(c.Certificate[0]))
 	}
+
+	isUnflushed := rpc.LocalQuery(ctx, rpc.AuditFlushQuery) != "" && d.flushAudit(ctx) != nil
+	reply.AuditFails = isUnflushed || d.isAuditFailing()
 
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		reply.Pending = d.listPending()

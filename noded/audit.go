@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -199,12 +199,16 @@ func (m *member) auditKeys(ctx context.Context, act audit.Act, files []string, e
 }
 
 // loggedAccess tracks who can log in to this node, as last written to the audit log. noded logs the
-// complete list at startup and after each log rotation. In between, it logs only the changes. So the
+// complete list at startup and in each new file of the log. In between, it logs only the changes. So the
 // list can be reconstructed even if older log files were deleted, or an earlier crash lost some lines.
 type loggedAccess struct {
 	mu            sync.Mutex
 	people, nodes map[string]audit.Values // logged values, keyed by person or node name
-	listed        chan struct{}           // wakes auditUnmanagedKeys
+
+	reopened     chan struct{} // wakes followAuditFile
+	wasFailing   atomic.Bool   // the log could not be written at the last call of noteAuditRecovery
+	needsKeyList atomic.Bool   // the last complete list still lacks the unmanaged keys
+	keyChanges   atomic.Uint64 // the count of keyHealth.changes at the last call of checkUnmanagedKeys
 }
 
 // auditAllAccess writes to the audit log the complete list of people and nodes that can log in to this
@@ -235,7 +239,8 @@ func (m *member) auditAllAccess(isFirstMap bool) {
 		m.audit.Write(e)
 	}
 
-	task.Poke(m.logged.listed)
+	m.logged.needsKeyList.Store(true)
+	m.unmanaged.requestRead()
 }
 
 // auditAccessChanges writes an audit event for each person and node whose SSH access to this node has
@@ -257,29 +262,6 @@ func (m *member) auditAccessChanges(ctx context.Context) {
 	}
 
 	m.logged.people, m.logged.nodes = people, nodes
-}
-
-// auditUnmanagedKeys logs root's authorized keys that Rolekey did not install, after each call of
-// auditAllAccess. It runs in its own goroutine, because it has to wait for sshd and the disk.
-func (m *member) auditUnmanagedKeys(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-m.logged.listed:
-		}
-
-		found := m.ssh.RootKeys(ctx)
-		for _, k := range found.Keys {
-			if !k.Refuses {
-				m.audit.Write(audit.Event{Act: audit.UnmanagedKey, Target: fmt.Sprintf("%s:%d", k.File, k.Line), After: describeUnmanagedKey(k)})
-			}
-		}
-
-		if isIncomplete := len(found.Problems)+len(found.Sources) > 0; isIncomplete {
-			m.audit.Write(audit.Event{Act: audit.UnmanagedKey, Outcome: audit.Failed})
-		}
-	}
 }
 
 // compareAccess returns an audit event for each name that was added, changed or removed between old and
@@ -333,17 +315,6 @@ func describeNodeKeys(v *candmap.View) map[string]audit.Values {
 		}
 	}
 	return nodes
-}
-
-func describeUnmanagedKey(k rpc.RootKey) audit.Values {
-	values := audit.Values{"key": sshkeys.Fingerprint(k.Key), "comment": k.Comment}
-	if len(k.Options) > 0 {
-		values["options"] = strings.Join(k.Options, ",")
-	}
-	if !k.Expires.IsZero() {
-		values["until"] = k.Expires.Format(time.RFC3339)
-	}
-	return values
 }
 
 // describePerson returns the audit log values for p's keys and their restrictions. Each key gets a

@@ -20,11 +20,11 @@ import (
 
 // auditLine is what these tests look at.
 type auditLine struct {
-	Node, Daemon, Act, Outcome, Code, Actor, Target string
-	UID                                             *uint32
-	Before, After                                   map[string]string
-	MapVersion                                      string `json:"map_version"`
-	RequestID                                       string `json:"request_id"`
+	Node, Daemon, Act, Outcome, Code, Actor, Op, Target string
+	UID                                                 *uint32
+	Before, After                                       map[string]string
+	MapVersion                                          string `json:"map_version"`
+	RequestID                                           string `json:"request_id"`
 }
 
 func readAudit(t *testing.T, path string) (list []auditLine) {

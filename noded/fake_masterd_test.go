@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/candmap"
@@ -35,6 +36,8 @@ type fakeMasterd struct {
 	destroyed bool
 	late      bool // it has not heard of the map in force
 	stop      func()
+
+	auditFails atomic.Bool
 }
 
 func newFakeMasterd(h *host) *fakeMasterd {
@@ -66,7 +69,7 @@ func (f *fakeMasterd) start() {
 		if err == nil && late {
 			f.setLate(false)
 		}
-		return nil, err
+		return rpc.LocalViewAnswer{AuditFails: f.auditFails.Load()}, err
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -196,7 +199,7 @@ func (f *fakeMasterd) destroy(context.Context, *struct{}) (any, error) {
 func (f *fakeMasterd) state(context.Context, *struct{}) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r := rpc.LocalKeysReply{Present: f.cert != nil, StartFiles: &readiness.StartFiles{}}
+	r := rpc.LocalKeysReply{AuditFails: f.auditFails.Load(), Present: f.cert != nil, StartFiles: &readiness.StartFiles{}}
 	if f.cert != nil {
 		r.Client = append(r.Client, cluster.DigestOf(f.cert))
 	}

@@ -49,6 +49,7 @@ type localMasterd struct {
 
 	locked         atomic.Bool // true if masterd is waiting for somebody to unlock its keys
 	needsLockCheck atomic.Bool // true if masterd was locked or starting, so LookLocked must query it again
+	auditFails     atomic.Bool // true if masterd cannot write its audit log; LookLocked then queries it again, too
 
 	sendLock chan struct{} // a lock, held while a view is sent to masterd
 	mu       sync.Mutex    // guards told and acts

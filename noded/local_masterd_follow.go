@@ -67,6 +67,7 @@ func (l *localMasterd) sendView(ctx context.Context, v *candmap.View, reply func
 	if !ok {
 		l.setConfirmed(told{})
 		l.recordLockState(false, false)
+		l.auditFails.Store(false)
 		l.unresponsive.Store(false)
 		return nil
 	}
@@ -80,6 +81,7 @@ func (l *localMasterd) sendView(ctx context.Context, v *candmap.View, reply func
 	if err == nil {
 		l.setConfirmed(now)
 		l.recordLockState(answer.Locked, answer.Starting)
+		l.auditFails.Store(answer.AuditFails)
 		if answer.Recovered != nil {
 			l.offered.Store(answer.Recovered)
 		}
@@ -123,16 +125,21 @@ func (l *localMasterd) recordLockState(locked, starting bool) {
 	l.needsLockCheck.Store(locked || starting)
 }
 
-// LookLocked refreshes the result of Locked by querying masterd. It does nothing unless masterd was
-// locked or still starting at its last answer.
+// LookLocked refreshes the results of Locked and IsAuditFailing by querying masterd. It does nothing unless,
+// at its last answer, masterd was locked, still starting, or unable to write its audit log.
 func (l *localMasterd) LookLocked(ctx context.Context) {
-	if !l.needsLockCheck.Load() {
+	if !l.needsLockCheck.Load() && !l.auditFails.Load() {
 		return
 	}
 	ctx, cancel := slack.WithTimeout(ctx, sendViewTimeout)
 	defer cancel()
-	if reply, err := l.Keys(ctx); err == nil {
+
+	switch reply, err := l.Keys(ctx); {
+	case err == nil:
 		l.recordLockState(reply.Locked, reply.Starting)
+		l.auditFails.Store(reply.AuditFails)
+	case isNotRunning(err):
+		l.auditFails.Store(false)
 	}
 }
 

@@ -140,6 +140,7 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	if probe {
 		r.KeysProblem = m.findKeyProblem(ctx)
 	}
+	r.Audit = m.reportAuditHealth()
 	r.Readiness = m.reportReadiness()
 	r.AccessRevision = m.readAccessRevision()
 }

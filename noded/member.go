@@ -51,6 +51,7 @@ type member struct {
 	links
 	audit     *audit.Log
 	logged    loggedAccess
+	unmanaged *keyComments
 	ssh       *sshfiles.Files
 	facts     *ssconf.Files
 	address   *masterip.Holder
@@ -120,7 +121,8 @@ func (m *member) prepare() {
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
 	m.keyHealth.wanted = make(chan struct{}, 1)
 	m.keyHealth.reported = make(chan struct{}, 1)
-	m.logged.listed = make(chan struct{}, 1)
+	m.logged.reopened = make(chan struct{}, 1)
+	m.unmanaged = newKeyComments()
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
 	m.logins = m.newSessions()
@@ -135,6 +137,8 @@ func (m *member) prepare() {
 		Unwatched: m.cfg.Unwatched,
 		Now:       m.cfg.now,
 		Log:       m.log,
+		OnChange:  m.unmanaged.requestRead,
+		OnCheck:   func() { m.checkUnmanagedKeys(); m.noteAuditRecovery() },
 	})
 }
 
@@ -233,6 +237,7 @@ func (m *member) run(ctx context.Context) error {
 	g.Go("news", m.feed.Run)
 	g.Go("ssh", m.upkeep.Run)
 	g.Go("key probes", m.answerKeyProbes)
+	g.Go("audit file", m.followAuditFile)
 	g.Go("unmanaged keys", m.auditUnmanagedKeys)
 	g.Go("ssconf", func(ctx context.Context) error { return m.facts.Follow(ctx, &m.news, m.log) })
 	g.Go("sessions", m.logins.Run)

@@ -94,6 +94,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 		return errors.Join(fmt.Errorf("listen: %w", err), l.Close())
 	}
 
+	defer d.reportUnwrittenAudit()
 	defer d.audit.Start(ctx, buildinfo.Version())()
 	watched, err := monitor.New(d.configureMonitor())
 	if err != nil {
@@ -119,7 +120,7 @@ func (d *Daemon) Reload() {
 	d.sshd.Forget()
 	d.command.Recheck()
 	if m := d.runningMember(); m != nil {
-		m.auditAllAccess(false)
+		task.Poke(m.logged.reopened)
 		m.upkeep.Recheck()
 		m.news.Ring()
 		task.Poke(m.hosts.Wake)

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/readiness"
 	"rolekey/internal/report/remaining"
@@ -68,6 +69,10 @@ type Contact struct {
 	Refusal       string // why the node's sshd refuses the cluster's keys
 	Denied        string // people who are blocked locally with "noded deny"
 	Readiness     readiness.Node
+
+	NodedAuditFails   bool              // noded cannot write its audit log
+	MasterdAuditFails bool              // masterd cannot write its audit log
+	Unseen            audit.UnseenCause // why noded cannot see logins; the node chooses the value, so it is never shown
 
 	// ApplyingFor is how long Applying has been true in all responses of the node.
 	ApplyingFor time.Duration

@@ -38,7 +38,7 @@ type ServiceExpiry struct {
 func JudgeCluster(h *Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access := groupFindings(listRemaining(h))
-	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
+	nodes := groupFindings(slices.Concat(listConditions(h), listAuditFindings(h), compareReleases(h)))
 	others := groupFindings(listClusterFindings(h, whole.Expiry))
 	times := groupFindings(slices.Clone(h.Clocks)) // listed first, because a wrong clock causes other problems
 	counts, services := judgeServices(h.Services, h.GrantFaults)

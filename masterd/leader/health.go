@@ -71,6 +71,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		out.Code = c.code
 		if id == l.cfg.Self {
 			out.Disk = l.cfg.Raft.FindDiskFault()
+			out.MasterdAuditFails = !l.cfg.Audit.FindFailure().IsZero()
 		} else if seen.answering {
 			out.Disk = l.disks.getFault(n)
 		}
@@ -171,6 +172,10 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		HasFork:       ack.Forks > 0,
 		TooFewAnswers: ack.TooFewAnswers,
 		Release:       sanitizeText(ack.Software),
+
+		NodedAuditFails:   ack.Audit.NodedFails,
+		MasterdAuditFails: ack.Audit.MasterdFails,
+		Unseen:            ack.Audit.Unseen,
 	}
 
 	if !ack.EnforcesMap() && !ack.Faults.HasCode(fault.Unfinished) {

@@ -177,7 +177,7 @@ func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Mas
 		return noRecheck
 	case masterd == health.MasterdSilent:
 		return masterdSilent
-	case c.Ack.SSHMissing || c.Ack.KeysProblem != "" || len(c.Ack.Denied) > 0 || c.Ack.TooFewAnswers:
+	case c.Ack.SSHMissing || c.Ack.KeysProblem != "" || len(c.Ack.Denied) > 0 || c.Ack.TooFewAnswers || c.Ack.Audit.HasFailingLog():
 		return reportedFault
 	}
 	return noRecheck

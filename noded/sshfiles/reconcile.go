@@ -43,6 +43,10 @@ type ReconcilerConfig struct {
 	Unwatched bool             // if true, only poll the files, without kernel notifications
 	Now       func() time.Time
 	Log       *zap.Logger
+
+	// OnChange is called when the kernel has reported that a watched file may have changed, and OnCheck after
+	// each periodic check of all files. Neither may block, and either may be nil.
+	OnChange, OnCheck func()
 }
 
 // Reconciler reconciles root's SSH files with the map. Its methods are safe for concurrent use, and
@@ -63,11 +67,19 @@ type Reconciler struct {
 	derived    *candmap.View                     // the view last passed to followRoster; used only by Run
 	forceCheck atomic.Bool                       // set by Recheck to force a check of all files
 	progress   pending.Progress[<-chan struct{}] // tracks which signal of ReconcilerConfig.News Run has handled
+	changes    changeNotifier
 }
 
 // NewReconciler returns an Upkeep for the SSH files in cfg. The caller must start its Run method.
 func NewReconciler(cfg ReconcilerConfig) *Reconciler {
-	u := &Reconciler{cfg: cfg}
+	if cfg.OnChange == nil {
+		cfg.OnChange = func() {}
+	}
+	if cfg.OnCheck == nil {
+		cfg.OnCheck = func() {}
+	}
+
+	u := &Reconciler{cfg: cfg, changes: changeNotifier{notify: cfg.OnChange}}
 	if !cfg.Unwatched {
 		u.watch = filewatch.New(cfg.Log)
 	}
@@ -100,6 +112,7 @@ func (u *Reconciler) Authorize(ctx context.Context) error {
 	t := u.cfg.Trust()
 	admitted := u.cfg.Files.People(v, t)
 	revoked := u.revokeWritten(ctx, v, admitted)
+	defer u.changes.beginWrite()()
 	err := u.cfg.Files.Authorize(ctx, v, t)
 
 	// Revoke the sessions of people whose access expired during the write. Their keys may already be
@@ -193,7 +206,10 @@ func (u *Reconciler) maintainFiles(ctx context.Context) error {
 		events = u.watch.News()
 	}
 	calm := newDebouncer(events)
-	calm.noticed = u.progress.Reopen
+	calm.noticed = func() {
+		u.progress.Reopen()
+		u.changes.noteEvent()
+	}
 
 	var due time.Time // time of the next full check of all files
 	for onlyNews := false; ; {
@@ -222,7 +238,11 @@ func (u *Reconciler) maintainFiles(ctx context.Context) error {
 			}
 		}
 
+		if check {
+			u.changes.notifyPostponed()
+		}
 		if checkAll {
+			u.cfg.OnCheck()
 			due = time.Now().Add(task.Align(chooseRound(v)))
 		}
 		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextExpiry(v))

@@ -47,6 +47,18 @@ func (f *Files) SeekRootKeys(ctx context.Context, sought *rpc.SoughtKeys) rpc.Ro
 	return f.readRootKeys(set, found, err, f.newSelection(sought))
 }
 
+// ListKnownRootKeys is like RootKeys, and much cheaper. It misses an sshd that was started after the last call of
+// RootKeys.
+func (f *Files) ListKnownRootKeys(ctx context.Context) rpc.RootKeysReply {
+	set, err := f.cfg.SSHD.Current(ctx)
+	if err != nil {
+		return rpc.RootKeysReply{Problems: []string{err.Error()}}
+	}
+
+	found, err := f.cfg.SSHD.ListKnownKeySources(ctx, set)
+	return f.readRootKeys(set, found, err, f.newSelection(nil))
+}
+
 // HashRootKeys returns a digest that changes with the result of RootKeys, and when sshd is reconfigured or
 // reloaded. It is much cheaper than RootKeys, but misses an sshd that was started after the last call
 // of RootKeys.

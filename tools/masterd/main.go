@@ -125,6 +125,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	d := masterd.New(cfg)
 	defer reloadOnSIGHUP(log, d.Reload)()
 	err := d.Run(ctx, func() { ready(log) })
+	d.ReportUnwrittenAudit()
 	if ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
 		log.Info("stopped")
 		return nil
@@ -149,7 +150,7 @@ func reloadOnSIGHUP(log *zap.Logger, reload func()) (stop func()) {
 		defer close(ended)
 		for range hup {
 			reload()
-			log.Info("audit log opened again; restart masterd after changes in masterd.toml")
+			log.Info("the audit log is being opened again; restart masterd after changes in masterd.toml")
 		}
 	}()
 

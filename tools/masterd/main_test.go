@@ -130,7 +130,7 @@ func TestLife(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	if !scanFor(scan, `"msg":"audit log opened again`) {
+	if !scanFor(scan, `"msg":"the audit log is being opened again`) {
 		t.Fatalf("after SIGHUP; log:\n%s", log.String())
 	}
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {

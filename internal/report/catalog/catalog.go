@@ -215,8 +215,8 @@ var Topics = []Topic{
 		"audit-pending": "The newest events of a node are not in its logs yet, because a log cannot be written, " +
 			"or noded has not read the journal to its end. A later search may find them.",
 		"audit-no-person": "No administrator or API user has the name given with --person, and no event of the period has it.",
-		"audit-limit": "More events match than the limit allows. The answer has the newest ones.",
-		"audit-local": "No master can be reached, so the answer has only the logs of this machine.",
+		"audit-limit":     "More events match than the limit allows. The answer has the newest ones.",
+		"audit-local":     "No master can be reached, so the answer has only the logs of this machine.",
 	}},
 	{"Readiness for an emergency", map[finding.Code]string{
 		"backup-missing": "No master candidate has a record of a backup.",
