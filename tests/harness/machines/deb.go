@@ -32,6 +32,17 @@ func buildDeb(t testing.TB, name string) string {
 	return files[0]
 }
 
+// ReplaceProgram puts the program in the folder bin in the place of the package's, and restarts both daemons.
+func (m *Machine) ReplaceProgram(t testing.TB, bin string) {
+	t.Helper()
+	program, err := os.ReadFile(filepath.Join(bin, "rolekey"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Write(t, "/usr/sbin/rolekey", string(program), 0o755)
+	m.Must(t, "systemctl restart rolekey-noded rolekey-masterd")
+}
+
 // Install copies a package to the machine, as /root/rolekey.deb, and installs it. It returns what
 // that printed.
 func (m *Machine) Install(t testing.TB, deb string) string {

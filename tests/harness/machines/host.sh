@@ -1,8 +1,8 @@
-# Runs machines. DIR BASE ON_DISK NAME... are its arguments. It is the first process of namespaces of
-# its own, so everything here ends with it. It ends when its input does, even if the test was killed.
+# Runs machines. DIR BASE ON_DISK VOLUME NAME... are its arguments. It is the first process of namespaces
+# of its own, so everything here ends with it. It ends when its input does, even if the test was killed.
 set -euo pipefail
-dir=$1 base=$2 on_disk=$3
-shift 3
+dir=$1 base=$2 on_disk=$3 volume=$4
+shift 4
 
 # Not this machine's mounts, processes, control groups and runtime files.
 mount --make-rprivate /
@@ -56,6 +56,17 @@ disk() {
 	printf %s "$hosts" >"$at/root/etc/hosts"
 	tr -d - </proc/sys/kernel/random/uuid >"$at/root/etc/machine-id"
 	chroot "$at/root" ssh-keygen -q -A
+	if [ -n "$volume" ]; then
+		mkdir -p "$at/root$volume"
+		mount -t tmpfs -o mode=755,size=16m tmpfs "$at/root$volume"
+	fi
+}
+
+# replace_disk NAME gives a machine that is off a new system.
+replace_disk() {
+	umount -R "$dir/disks/$1/root"
+	rm -rf "$dir/disks/$1"
+	disk "$1"
 }
 
 # wire NAME ADDRESS connects a machine.
@@ -78,7 +89,12 @@ boot() {
 		NOTIFY_SOCKET=$dir/$1.notify systemd-nspawn --quiet --directory="$dir/disks/$1/root" --register=no --keep-unit \
 			--network-namespace-path="/run/netns/$1" --capability=CAP_NET_ADMIN --hostname="$1" --resolv-conf=off --timezone=off --link-journal=no \
 			--bind-ro="$no_daily_verify" --notify-ready=yes --console=pipe --boot </dev/null || code=$?
-		[ "$code" = 133 ] || break # it asks to be started again
+		if [ -e "$dir/$1.cut" ]; then # the test has cut the power
+			[ "$(<"$dir/$1.cut")" = keep ] || replace_disk "$1"
+			rm "$dir/$1.cut"
+		elif [ "$code" != 133 ]; then # with 133, it asks to be started again
+			break
+		fi
 	done
 	echo "$1 is off: exit code $code"
 }

@@ -19,6 +19,8 @@ var hostScript string
 // Set is some machines in one network.
 type Set struct {
 	Machines []*Machine
+
+	dir string // the working folder of host.sh
 }
 
 // Start boots machines with Debian's stable release, as System.Start does.
@@ -40,11 +42,11 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 	if err := os.Mkdir(filepath.Join(dir, "disks"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	s := &Set{}
+	s := &Set{dir: dir}
 	for _, name := range names {
 		s.Machines = append(s.Machines, newMachine(t, dir, name))
 	}
-	host := s.host(t, append([]string{dir, base, strconv.FormatBool(system.onDisk)}, names...))
+	host := s.host(t, append([]string{dir, base, strconv.FormatBool(system.onDisk), system.volume}, names...))
 	for _, m := range s.Machines {
 		m.set, m.host = s, host
 		m.started(t)

@@ -14,6 +14,7 @@ type System struct {
 
 	extra  []string
 	onDisk bool
+	volume string
 }
 
 // The releases that machines can run.
@@ -34,6 +35,13 @@ func (system System) With(packages ...string) System {
 // not to memory. So fsync takes the time that it takes on this machine.
 func (system System) OnDisk() System {
 	system.onDisk = true
+	return system
+}
+
+// WithVolume returns the system for machines in which a folder is a file system of 16 MiB, so that a test
+// can fill it. The folder keeps its files when the machine reboots.
+func (system System) WithVolume(folder string) System {
+	system.volume = folder
 	return system
 }
 
