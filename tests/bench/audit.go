@@ -35,61 +35,96 @@ type searchCost struct {
 	events    int
 }
 
-// audit searches a year of logs on each node.
-func (b *bench) audit(ctx context.Context) error {
-	nodes, err := b.c.Nodes(ctx)
-	if err != nil {
-		return err
-	}
-	now := time.Now()
-	if err := plantLogs(nodes, now); err != nil {
-		return err
-	}
-	atRest, err := resetPeaks(nodes)
-	if err != nil {
-		return err
-	}
+// loopRounds is the largest number of runs of loginsByJQ, which takes far longer than the searches.
+const loopRounds = 3
 
+// logSearch is a search that is measured.
+type logSearch struct {
+	name string
+	args []string
+}
+
+// listSearches returns the searches of the year before now. The first two are those of a year and of a day.
+func listSearches(now time.Time) []logSearch {
 	day := now.AddDate(0, -6, 0).UTC().Truncate(24 * time.Hour)
-	searches := []struct {
-		name string
-		args []string
-	}{
+	return []logSearch{
 		{"a year, one person's logins", []string{"--since", "365d", "--event", "ssh_login", "--person", rarePerson}},
 		{"a day six months ago", []string{"--since", day.Format(time.RFC3339), "--until", day.AddDate(0, 0, 1).Format(time.RFC3339)}},
 		{"the last 24 hours", nil},
 		{"a year, the largest answer", []string{"--since", "365d", "--limit", fmt.Sprint(auditsearch.MaxLimit)}},
+		{"a year, the changes", []string{"--since", "365d", "--event", "change_committed", "--limit", fmt.Sprint(auditsearch.MaxLimit)}},
 		{"access on a day six months ago", []string{"access", "--on", day.Format(time.DateOnly)}},
 	}
+}
 
-	costs, loops := make([][]searchCost, len(searches)), []searchCost{}
-	for round := range b.rounds {
+// compareSearches searches a year of logs on two clusters in turns. One runs the last release.
+func compareSearches(ctx context.Context, rounds int) error {
+	last, bin, err := buildLastRelease(ctx)
+	if err != nil {
+		return err
+	}
+
+	old, present := &fleet{name: last}, &fleet{name: "this code"}
+	return old.keepUp(ctx, comparedNodes, bin, func() error {
+		return present.keepUp(ctx, comparedNodes, "", func() error { return searchInTurns(ctx, rounds, old, present) })
+	})
+}
+
+func searchInTurns(ctx context.Context, rounds int, old, present *fleet) error {
+	now := time.Now()
+	if err := errors.Join(old.settle(ctx), plantLogins(now, old, present), plantChanges(now, old, present)); err != nil {
+		return err
+	}
+	atRest, err := resetPeaks(present.members)
+	if err != nil {
+		return err
+	}
+
+	searches, order := listSearches(now), []*fleet{old, present}
+	costs := map[*fleet][][]searchCost{old: make([][]searchCost, len(searches)), present: make([][]searchCost, len(searches))}
+	for range rounds {
 		for i, s := range searches {
-			cost, err := b.runSearch(ctx, nodes, s.args)
-			if err != nil {
-				return err
+			for _, f := range order {
+				cost, err := f.runSearch(ctx, f.members, s.args)
+				if err != nil {
+					return fmt.Errorf("%s: %w", f.name, err)
+				}
+				costs[f][i] = append(costs[f][i], cost)
 			}
-			costs[i] = append(costs[i], cost)
 		}
+		slices.Reverse(order)
+	}
 
+	for i, s := range searches {
+		showCosts(s.name+", "+old.name, costs[old][i])
+		showCosts(s.name+", "+present.name, costs[present][i])
+		showShares(s.name+": wall time / that of "+old.name, costs[present][i], costs[old][i], releaseShare, searchCost.getWall)
+		showShares(s.name+": processor time / that of "+old.name, costs[present][i], costs[old][i], releaseShare, searchCost.getCPU)
+	}
+
+	year, day := costs[present][0], costs[present][1]
+	showShares("a day against a year: bytes read", day, year, maxShareOfYear, searchCost.getRead)
+	return errors.Join(showPeaks(present.members, atRest), compareWithLoop(ctx, present.members, year[:min(rounds, loopRounds)]))
+}
+
+// compareWithLoop runs loginsByJQ once for each of the given searches for one person's logins.
+func compareWithLoop(ctx context.Context, nodes []lab.Node, searches []searchCost) error {
+	var loops []searchCost
+	for _, search := range searches {
 		loop, err := runLoop(ctx, nodes)
 		if err != nil {
 			return err
 		}
-		if found := costs[0][round].events; found != loop.events || found == 0 {
-			return fmt.Errorf("the command found %d logins, and jq found %d", found, loop.events)
+		if search.events != loop.events || search.events == 0 {
+			return fmt.Errorf("the command found %d logins, and jq found %d", search.events, loop.events)
 		}
 		loops = append(loops, loop)
 	}
 
-	for i, s := range searches {
-		showCosts(s.name, costs[i])
-	}
 	showCosts("zcat and jq, one person's logins", loops)
-	showShares("a year against zcat and jq: wall time", costs[0], loops, maxShareOfLoop, searchCost.getWall)
-	showShares("a year against zcat and jq: processor time", costs[0], loops, maxShareOfLoop, searchCost.getCPU)
-	showShares("a day against a year: bytes read", costs[1], costs[0], maxShareOfYear, searchCost.getRead)
-	return showPeaks(nodes, atRest)
+	showShares("a year against zcat and jq: wall time", searches, loops, maxShareOfLoop, searchCost.getWall)
+	showShares("a year against zcat and jq: processor time", searches, loops, maxShareOfLoop, searchCost.getCPU)
+	return nil
 }
 
 func (c searchCost) getWall() float64 { return c.wall }
@@ -115,13 +150,34 @@ func showShares(name string, parts, wholes []searchCost, t target, get func(sear
 	showWithTarget(name, "times", shares, t)
 }
 
-// plantLogs gives each node the rotated files of the year before end.
-func plantLogs(nodes []lab.Node, end time.Time) error {
-	files, err := makeYearOfLogs(end)
-	for _, n := range nodes {
-		for suffix, content := range files {
-			err = errors.Join(err, os.WriteFile(paths.Layout{Root: n.Root}.NodedAudit()+suffix, content, 0o640))
-		}
+// plantLogins gives each node the rotated files of noded's log for the year before end.
+func plantLogins(end time.Time, old, present *fleet) error {
+	files, err := makeYearOfLogs(end, makeWeekOfLogins)
+	for _, n := range slices.Concat(old.members, present.members) {
+		err = errors.Join(err, writeLogs(paths.Layout{Root: n.Root}.NodedAudit(), files))
+	}
+	return err
+}
+
+// plantChanges writes the same year of changes as each cluster's release would have logged them: on the master
+// alone, or on each candidate with the raft entries.
+func plantChanges(end time.Time, old, present *fleet) error {
+	plant := func(n lab.Node, isReplicated bool) error {
+		history := changeHistory{isReplicated: isReplicated}
+		files, err := makeYearOfLogs(end, history.makeWeek)
+		return errors.Join(err, writeLogs(paths.Layout{Root: n.Root}.MasterdAudit(), files))
+	}
+
+	err := plant(old.master, false)
+	for _, n := range present.members[:changedNode] {
+		err = errors.Join(err, plant(n, true))
+	}
+	return err
+}
+
+func writeLogs(path string, files map[string][]byte) (err error) {
+	for suffix, content := range files {
+		err = errors.Join(err, os.WriteFile(path+suffix, content, 0o640))
 	}
 	return err
 }

@@ -24,12 +24,12 @@ const (
 	rarePerson = "dana"
 )
 
-// makeYearOfLogs returns the rotated files of noded's log for the year before end, keyed by their suffix.
-// They are compressed as the shipped configuration of logrotate does it.
-func makeYearOfLogs(end time.Time) (map[string][]byte, error) {
+// makeYearOfLogs returns the rotated files of a log for the year before end, keyed by their suffix. It calls
+// makeWeek for the oldest week first, and compresses the files as the shipped configuration of logrotate does.
+func makeYearOfLogs(end time.Time, makeWeek func(start time.Time, random *rand.Rand) ([]byte, error)) (map[string][]byte, error) {
 	files := map[string][]byte{}
-	for age := 1; age <= logWeeks; age++ {
-		text, err := makeWeekOfLogs(end.Add(-time.Duration(age)*week), rand.New(rand.NewPCG(1, uint64(age))))
+	for age := logWeeks; age >= 1; age-- {
+		text, err := makeWeek(end.Add(-time.Duration(age)*week), rand.New(rand.NewPCG(1, uint64(age))))
 		if err != nil {
 			return nil, err
 		}
@@ -49,8 +49,8 @@ func makeYearOfLogs(end time.Time) (map[string][]byte, error) {
 	return files, nil
 }
 
-// makeWeekOfLogs returns a list of 20 people, followed by logins, accepted maps and refused calls.
-func makeWeekOfLogs(start time.Time, random *rand.Rand) ([]byte, error) {
+// makeWeekOfLogins returns a list of 20 people, followed by logins, accepted maps and refused calls.
+func makeWeekOfLogins(start time.Time, random *rand.Rand) ([]byte, error) {
 	const size, people = logBytes / logWeeks, 20
 
 	var text bytes.Buffer

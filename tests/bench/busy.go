@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -40,15 +39,11 @@ func measureBusy(ctx context.Context, rounds int) error {
 	if err != nil {
 		return err
 	}
-	program, err := os.ReadFile(filepath.Join(bin, "rolekey"))
-	if err != nil {
-		return err
-	}
 	return machines.RunProgram(ctx, os.Stderr, func(t testing.TB) {
 		deb, set := machines.Deb(t), machines.Start(t, "old1", "old2", "old3", "new1", "new2", "new3")
 		for i, m := range set.Machines {
 			if m.Install(t, deb); i < 3 {
-				m.Must(t, `p=$(realpath $(command -v rolekey)); cat >$p.old; chmod 755 $p.old; mv $p.old $p; systemctl restart rolekey-noded rolekey-masterd`, string(program))
+				m.ReplaceProgram(t, bin)
 			}
 		}
 		pair := []*busyCluster{foundBusyCluster(t, last, set.Machines[:3]), foundBusyCluster(t, "this code", set.Machines[3:])}

@@ -66,7 +66,6 @@ func measure(args []string) int {
 func insideParts() map[string]func(b *bench, ctx context.Context) error {
 	all := map[string]func(b *bench, ctx context.Context) error{
 		"sessions": (*bench).sessions, "reach": (*bench).reach, "rapi": (*bench).remoteRoles, "idle": (*bench).idle,
-		"audit": (*bench).audit,
 	}
 	for _, l := range layouts {
 		for _, p := range l.parts {
