@@ -113,8 +113,8 @@ bench: ## Measure speed and memory, also beside Ganeti and Ansible; PARTS=remova
 chaos: ## Run random commands and faults for SECONDS, or those of one SEED; ONLY selects a runner.
 	@$(GOSETTINGS) tests/chaos/run.sh '$(SECONDS)' '$(SEED)' '$(ONLY)'
 
-chaos-release: ## As root, check that make chaos catches the known faults of releases 0.2.0, 0.3.0, 0.6.0 and 0.7.0.
-	@$(GOSETTINGS) ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
+chaos-release: ## As root, check that make chaos catches the known faults of releases 0.2.0, 0.3.0, 0.6.0, 0.7.0 and 0.10.0.
+	@$(GOSETTINGS) ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -count=1 -timeout 45m -v -run TestReleaseIsCaught ./tests/chaos
 
 sweep: ## Cause faults at every step of every operation in virtual time; PART=1/4 or '1/2 full' selects a part.
 	$(GOSETTINGS) ROLEKEY_SWEEP='$(or $(PART),1/1)' $(GO) test -count=1 -timeout 6h -run TestG11Sweep -v ./tests/harness/vcluster

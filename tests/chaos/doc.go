@@ -12,4 +12,5 @@
 // TestScopesVirtual and TestScopesMachines do that with scripts about people who are root on some nodes only.
 // TestRemovalsSystemd removes people who have other ways to root on Debian 13, such as tmux or a second sshd.
 // TestRemovalsPlanted leaves such a way open during random events, and judges what all outputs say of it.
+// TestAudit keeps its own list of logins and changes during faults, and compares it with gnt-cluster audit.
 package chaos

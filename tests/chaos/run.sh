@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 seconds=${1:-600} seed=$2 only=$3
-runners=(TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines TestRemovalsSystemd TestRemovalsPlanted TestScopesVirtual TestScopesMachines)
+runners=(TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines TestRemovalsSystemd TestRemovalsPlanted TestScopesVirtual TestScopesMachines TestAudit)
 
 fail() {
 	echo "$1" >&2

@@ -83,16 +83,9 @@ func startDebianMachines(t *testing.T, bin string, names ...string) []*debian.Ma
 	for _, m := range nodes {
 		m.Install(t, deb)
 		m.Must(t, "useradd -m own && echo 'own ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/own")
-		if bin == "" {
-			continue
+		if bin != "" {
+			m.ReplaceProgram(t, bin)
 		}
-
-		program, err := os.ReadFile(filepath.Join(bin, "rolekey"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.Write(t, "/usr/sbin/rolekey", string(program), 0o755)
-		m.Must(t, "systemctl restart rolekey-noded rolekey-masterd")
 	}
 	return nodes
 }
