@@ -175,5 +175,20 @@ func (s *auditSite) playEpisodes(t *testing.T, dice *rand.Rand, episodes ...epis
 		}
 	}
 	s.judgeSearch(lastOfTeam)
+	s.judgeAftermath()
 	return s.faults
+}
+
+// judgeAftermath logs in to each node, and then searches only the time after that. No earlier fault may cause
+// a finding for this time.
+func (s *auditSite) judgeAftermath() {
+	for node := range s.nodes {
+		s.logInUnmanaged(node, 1) // a period in which noded could not see logins lasts until sshd's next line
+	}
+	s.judgeSearch("")
+
+	after := *s
+	after.since = time.Now()
+	after.ledger = judge.Ledger{OwnKeys: s.ledger.OwnKeys}
+	s.faults = append(s.faults, after.search("")...)
 }

@@ -34,13 +34,13 @@ func (s *auditSite) runSeed(t *testing.T, seed uint64, limit int) {
 	s.runEpisodes(t, dice, episodes[:min(limit, len(episodes))]...)
 }
 
-// TestAuditHasAllOrSaysSo plays a history without faults, and then the beginnings of two others, on one site.
+// TestAuditHasAllOrSaysSo plays a history without faults, and then the beginnings of others, on one site.
 func TestAuditHasAllOrSaysSo(t *testing.T) {
 	s := startAuditSite(t, "")
 	for _, part := range []struct {
 		seed     uint64
 		episodes int
-	}{{4, len(calmBlows)}, {1, 2}, {2, 2}} {
+	}{{4, len(calmBlows)}, {2, 3}, {1, 1}, {9, 1}} {
 		if !t.Run(fmt.Sprint(part.seed), func(t *testing.T) { s.runSeed(t, part.seed, part.episodes) }) {
 			return
 		}
