@@ -230,7 +230,7 @@ func TestSweepFile(t *testing.T) {
 		next.RefusedFor(0)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := next.Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if err := next.Run(ctx); err != nil {
 			t.Error(err)
 		}
 		if cleanups != 2 || atomicfile.Exists(s.cfg.File) {
