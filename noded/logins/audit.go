@@ -29,8 +29,12 @@ type Owner struct {
 }
 
 // keyWait is how long after a login its line waits for the key that preceded a second factor. sshd writes the auth
-// file only when PAM has opened the session.
-const keyWait = 5 * time.Second
+// file only when PAM has opened the session. shortKeyWait applies if sshd is not known to require several methods,
+// so that the login has probably used no key.
+const (
+	keyWait      = 5 * time.Second
+	shortKeyWait = time.Second
+)
 
 // describeLogin returns the audit event of the login e.
 func (s *Sessions) describeLogin(ctx context.Context, e system.Login) audit.Event {
@@ -76,7 +80,7 @@ func (s *Sessions) awaitKey(ctx context.Context, e system.Login) string {
 		s.recordOpenLogins(ctx)
 		k, isKnown = s.record.findLoggedBy(e)
 
-		left := e.Monotonic + slack.Add(keyWait) - system.ReadMonotonic()
+		left := e.Monotonic + slack.Add(s.chooseKeyWait(ctx)) - system.ReadMonotonic()
 		if isKnown || left <= 0 || task.Pause(ctx, min(pause, left), nil) != nil {
 			break
 		}
@@ -92,6 +96,13 @@ func (s *Sessions) awaitKey(ctx context.Context, e system.Login) string {
 		return ""
 	}
 	return k.Keys[0]
+}
+
+func (s *Sessions) chooseKeyWait(ctx context.Context) time.Duration {
+	if d, err := s.cfg.SSHD(ctx); err == nil && !d.SeveralMethods {
+		return shortKeyWait
+	}
+	return keyWait
 }
 
 // isOpen reports whether the process that logged the login e still runs.

@@ -19,6 +19,9 @@
 // login, record.go stores the keys that were revoked while the login was open (its possible keys). The login
 // is ended if it later turns out to have used one of these keys.
 //
+// Package loginreader delivers the journal's entries, and also gives each login to the audit log and to the
+// master's queue; reader.go connects it with this package.
+//
 // # Cleanup passes
 //
 // A cleanup pass takes a snapshot of the logins and ends the revoked ones. A login may pass sshd's key

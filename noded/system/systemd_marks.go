@@ -67,7 +67,9 @@ func (h *Systemd) ListBoots(ctx context.Context) (boots []string, err error) {
 	defer cancel()
 
 	_, err = h.runJournalctl(ctx, []string{"--field=_BOOT_ID"}, func(line []byte) bool {
-		boots = append(boots, string(line))
+		if len(line) == len(h.boot) { // a damaged file can yield other values
+			boots = append(boots, string(line))
+		}
 		return true
 	})
 	return boots, err
