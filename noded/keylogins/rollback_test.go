@@ -6,9 +6,21 @@ import (
 	"rolekey/tests/harness/rollbacktest"
 )
 
-// Release 0.10.0 is the first that reads the file. Earlier ones ignore it.
+type releasedVersion struct{ Epoch, Version int }
+
+type releasedLogin struct {
+	Boot, Key, From, Time, Estimate string
+	At                              int `json:"at_ns"`
+	Omitted                         int
+	Enforced                        releasedVersion
+	Overlap                         struct {
+		Delay   int  `json:"delay_ns"`
+		WasOpen bool `json:"was_open"`
+	}
+}
+
+// Release 0.10.0 is the first that reads a document, and 0.11.0 the first that reads kept logins.
 func TestOlderReleasesReadFiles(t *testing.T) {
-	type version struct{ Epoch, Version int }
 	rollbacktest.CheckFile[document, struct {
 		Format       int
 		Boot, Origin string
@@ -18,18 +30,18 @@ func TestOlderReleasesReadFiles(t *testing.T) {
 			PIDs []int
 		}
 		Enforced []struct {
-			Version version
+			Version releasedVersion
 			At      int `json:"at_ns"`
 		}
-		Logins []struct {
-			Boot, Key, From, Time, Estimate string
-			At                              int `json:"at_ns"`
-			Omitted                         int
-			Enforced                        version
-			Overlap                         struct {
-				Delay   int  `json:"delay_ns"`
-				WasOpen bool `json:"was_open"`
-			}
+		Logins []releasedLogin
+	}](t)
+
+	rollbacktest.CheckFile[keptLogins, struct {
+		Format  int
+		Cluster string
+		Logins  []struct {
+			releasedLogin
+			Late bool
 		}
 	}](t)
 }

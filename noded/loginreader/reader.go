@@ -227,8 +227,11 @@ func (r *Reader) awaitTurn(ctx context.Context, pause time.Duration, f *follower
 		case <-r.wanted:
 			delay = max(requestDelay, requestPause-time.Since(began))
 		case err := <-f.ended:
-			r.cfg.Log.Warn("cannot follow the journal; SSH logins are noticed late meanwhile", zap.Error(err))
-			r.cfg.Queue.SetBehind(true)
+			// journalctl refuses to follow a journal that stores nothing, and then there is nothing to miss.
+			if r.position.Cursor != "" {
+				r.cfg.Log.Warn("cannot follow the journal; SSH logins are noticed late meanwhile", zap.Error(err))
+				r.cfg.Queue.SetBehind(true)
+			}
 			delay = f.noteEnd()
 		}
 

@@ -39,8 +39,9 @@ func MeasureSuspension() time.Duration {
 // exits, and always returns an error. journalctl sleeps while nothing is logged. It can also miss entries
 // without exiting, for example after the journal's directory was replaced.
 func (h *Systemd) FollowLogins(ctx context.Context, from Mark, found func(Login)) error {
-	// Without --lines=all, --follow begins with the last ten entries.
-	err := h.grepLogins(ctx, from.Boot, found, append(from.formatStart(), "--follow", "--lines=all")...)
+	// Without --lines=all, --follow begins with the last ten entries. Without --boot, systemd 252 adds the boot ID
+	// that journalctl sees, which in a container is the host's; see ReadBootID.
+	err := h.grepLogins(ctx, from.Boot, found, append(from.formatStart(), "--follow", "--lines=all", "--boot="+from.Boot)...)
 	if err == nil {
 		err = errors.New("journalctl has ended")
 	}
