@@ -111,8 +111,8 @@ func parseAge(text string) (time.Duration, error) {
 	if text == "0" {
 		return 0, nil
 	}
-	if end := len(text) - len(" ago"); end > 0 && strings.EqualFold(text[end:], " ago") {
-		text = text[:end]
+	if rest, last, _ := strings.CutLast(text, " "); strings.EqualFold(last, "ago") {
+		text = rest
 	}
 	if text == "" || len(text) > maxDurationLength {
 		return 0, ErrDuration

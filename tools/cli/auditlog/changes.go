@@ -117,7 +117,8 @@ func nameAbsentValue(l *audit.Line, name string) string {
 	isChange := func(kind string) bool { return l.Act == audit.ChangeCommitted && l.Op == kind }
 	isPerson := l.Act == audit.PersonChanged || isChange(state.KindAdmin)
 	isSetting := isChange(state.KindParamsChange) && name != "master_address"
-	isGrantDefault := isChange(state.KindGrants) && (name == "common_name" || strings.HasPrefix(name, "renew "))
+	field, _, _ := strings.Cut(name, " ") // the name of a CA follows "renew"
+	isGrantDefault := isChange(state.KindGrants) && (field == "common_name" || field == "renew")
 
 	switch {
 	case isPerson && absentLimits[name] != "":
