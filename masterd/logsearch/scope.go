@@ -9,10 +9,6 @@ import (
 	"rolekey/masterd/state"
 )
 
-// levelHistory is the feature level from which every candidate logs the changes, and every node can select the
-// events about a node.
-const levelHistory = 15
-
 // describeScope returns what s knows about the logs that a search of the given nodes should cover. A search of only
 // some nodes should also cover the earlier machines with their names.
 func describeScope(s *state.State, nodes []*state.Node) auditsearch.Scope {
@@ -21,7 +17,7 @@ func describeScope(s *state.State, nodes []*state.Node) auditsearch.Scope {
 		Created:         s.Cluster.Created,
 		Master:          s.NameOf(s.Master),
 		Members:         map[cluster.Name]auditsearch.Member{},
-		WantsAllChanges: isWhole && s.FeatureLevel >= levelHistory,
+		WantsAllChanges: isWhole && s.FeatureLevel >= state.LevelHistory,
 		People:          listPeople(s),
 	}
 	for _, n := range nodes {
@@ -71,10 +67,10 @@ func completeQuery(s *state.State, q auditsearch.Query) auditsearch.Query {
 	return q
 }
 
-// prepareRequest returns the query that the nodes get for q. Below levelHistory, a node may refuse Query.About, so
+// prepareRequest returns the query that the nodes get for q. Below state.LevelHistory, a node may refuse Query.About, so
 // the nodes return as many events as they can, and the master selects among them.
 func prepareRequest(s *state.State, q auditsearch.Query) auditsearch.Query {
-	if q.About != "" && s.FeatureLevel < levelHistory {
+	if q.About != "" && s.FeatureLevel < state.LevelHistory {
 		q.About = ""
 		q.AboutID = cluster.NodeID{}
 		q.Limit = auditsearch.MaxLimit

@@ -50,11 +50,11 @@ func TestNodesOfThePreviousReleaseGetOnlyMembersThatTheyKnow(t *testing.T) {
 		t.Errorf("got %+v, want the stored spelling and the removed node's UUID", q)
 	}
 
-	s.FeatureLevel = levelHistory - 1
+	s.FeatureLevel = state.LevelHistory - 1
 	if got := prepareRequest(s, q); got.About != "" || !got.AboutID.IsZero() || got.Limit != auditsearch.MaxLimit {
 		t.Errorf("below the level: got %+v, want all events of the person", got)
 	}
-	s.FeatureLevel = levelHistory
+	s.FeatureLevel = state.LevelHistory
 	if got := prepareRequest(s, q); got.About != q.About || got.Limit != q.Limit {
 		t.Errorf("at the level: got %+v, want %+v", got, q)
 	}

@@ -74,7 +74,7 @@ const (
 	// the times of the "first" and the "last" login, and the clients' addresses ("from").
 	SSHLogin Act = "ssh_login"
 	// noded could not see logins from "after.first" to "after.last", so the log may lack some. Without
-	// "after.last", the period has not ended. "op" is the cause; see docs/audit.rst#when-logins-cannot-be-seen.
+	// "after.last", the period has not ended. "op" is the cause; see docs/ssh.rst#if-sshd-logs-no-logins.
 	LoginsUnseen Act = "logins_unseen"
 	// noded stopped the leftover processes of the logind session "target", because root revoked a person's key
 	// with --kill-processes. "before" has the "key" and the "processes". "person" identifies the key's owner
@@ -149,16 +149,21 @@ const (
 	// This node stopped being the master; "op" is the Raft term.
 	MasterEnded Act = "master_ended"
 	// The state of the cluster changed. "op" is the kind of change, such as "node-remove", "params-change" or
-	// "set-voters", and "before" and "after" show what changed.
+	// "set-voters", and "before" and "after" show what changed. For a list such as "tags", they have the JSON
+	// arrays tags_removed and tags_added. A change that is too large for one line becomes several events.
 	//
+	//   - "genesis" is the creation of the cluster, and "feature-raise" shows its feature level.
 	//   - "node-change" shows a node's role and flags. The flag "held" means that "rolekey ganeti sync" must
 	//     not promote the node, because it was demoted in Rolekey.
 	//   - "host-keys-claim" shows the host keys that a node announced, and "host-keys-decide" shows whether
 	//     root accepted them.
 	//   - "admin" shows a person's SSH keys, scope ("on"), allowed source addresses ("from"), expiry
-	//     ("until"), recipient key and certificate. "after.administrator" says if the person was "added" or
+	//     ("until"), key "options", recipient key and certificate. "after.administrator" says if the person was "added" or
 	//     "removed".
-	//   - "grants" lists the changed grants. "grant-value" shows the name and a salted digest of a secret or
+	//   - "grants" shows the changed fields of the grant "target". "after.grant" says if the grant was "added" or
+	//     "removed", and "after.people" lists the people whom a change of its other fields affects. An event
+	//     without "target" shows the changed certificate authorities.
+	//   - "grant-value" shows the name and a salted digest of a secret or
 	//     file. "grants-confirm" lists the nodes whose new grants root approved. Grants need approval if a
 	//     node gains them through the remote API.
 	//   - "grant-issue" records certificates for a node's services, and is followed by a grants_issued event.
@@ -175,10 +180,10 @@ const (
 	//     Ganeti found, and is logged when their codes, nodes or severities change.
 	ChangeCommitted Act = "change_committed"
 	// This candidate has not logged the changes after the Raft entry "after.first", up to the entry "index". That is
-	// normal for a new candidate, and for one that was down for long. Other candidates have logged them.
+	// normal for a new candidate, and for one that was down for long. A search says so if no other log has them.
 	ChangesSkipped Act = "changes_skipped"
-	// A job was submitted. "target" has the form "job ID", and "op" is the job's summary. "after.ignore_hooks"
-	// is "true" if root gave --ignore-hooks.
+	// A job was submitted. "target" has the form "job ID", and "op" is the job's summary. If that is too long,
+	// "after.summary" has all of it. "after.ignore_hooks" is "true" if root gave --ignore-hooks.
 	JobSubmitted Act = "job_submitted"
 	// The job "target" finished. The outcome is "failed" if it ended with an error.
 	JobEnded Act = "job_ended"

@@ -71,7 +71,8 @@ func namesPerson(l *audit.Line, person string) bool {
 	case audit.AccessSuspended, audit.AccessReturned:
 		return isHolder(l.Target, person)
 	case audit.JobSubmitted, audit.JobEnded, audit.JobCanceled:
-		return isAny("CLUSTER_ADMIN("+person+")", strings.Split(l.Op, ",")...)
+		job := "CLUSTER_ADMIN(" + person + ")"
+		return isAny(job, strings.Split(l.Op, ",")...) || hasText(l.After, `"`+job+`"`) // a long summary is in a value
 	case audit.RAPICalled:
 		isBelow := strings.HasPrefix(strings.ToLower(l.Target)+"/", "/2/administrators/"+strings.ToLower(person)+"/")
 		return isBelow || strings.EqualFold(l.Target, "/2/users/"+person)

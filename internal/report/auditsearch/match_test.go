@@ -26,6 +26,7 @@ func TestLinesOfAPerson(t *testing.T) {
 			{Act: audit.AccessSuspended, Target: "person alice"},
 			{Act: audit.AccessReturned, Target: "rapi-user alice"},
 			{Act: audit.JobEnded, Op: "CLUSTER_VERIFY,CLUSTER_ADMIN(alice)"},
+			{Act: audit.JobEnded, Op: "CLUSTER_VER", After: audit.Values{"summary": `["CLUSTER_VERIFY","CLUSTER_ADMIN(alice)"]`}},
 			{Act: audit.RAPICalled, Target: "/2/administrators/alice"},
 			{Act: audit.RAPICalled, Target: "/2/administrators/alice/access"},
 			{Act: audit.RAPICalled, Target: "/2/users/alice"},

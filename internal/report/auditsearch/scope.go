@@ -128,6 +128,7 @@ var (
 	changeActs = []audit.Act{
 		audit.ChangeCommitted, audit.JobSubmitted, audit.JobEnded, audit.JobCanceled, audit.RevokedKeyUsed, audit.GrantsIssued,
 		audit.JoinTokenCreated, audit.JoinTokenUsed, audit.JoinTokenSpent, audit.JoinTokenRevoked,
+		audit.AccessSuspended, audit.AccessReturned,
 	}
 )
 
