@@ -207,6 +207,7 @@ type loggedAccess struct {
 
 	reopened     chan struct{} // wakes followAuditFile
 	wasFailing   atomic.Bool   // the log could not be written at the last call of noteAuditRecovery
+	keysDue      chan struct{} // wakes auditUnmanagedKeys
 	needsKeyList atomic.Bool   // the last complete list still lacks the unmanaged keys
 	keyChanges   atomic.Uint64 // the count of keyHealth.changes at the last call of checkUnmanagedKeys
 }
@@ -240,7 +241,7 @@ func (m *member) auditAllAccess(isFirstMap bool) {
 	}
 
 	m.logged.needsKeyList.Store(true)
-	m.unmanaged.requestRead()
+	m.requestKeyRead()
 }
 
 // auditAccessChanges writes an audit event for each person and node whose SSH access to this node has

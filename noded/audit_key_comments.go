@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/slack"
-	"rolekey/internal/task"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -17,26 +15,17 @@ const (
 	// can be present ones.
 	maxComments = 2 * rpc.MaxRootKeys
 
-	// commentPatience is how long after the request for a read of the key files a lookup still waits for that read.
-	commentPatience = 100 * time.Millisecond
-
-	// lookupPause is the least time between two reads that lookups of unknown keys request. Keys from a source that
-	// noded cannot list stay unknown, however often they log in.
-	lookupPause = time.Second
+	// missPause is the least time between two reads of the key files that lookups of unknown keys cause. Keys from a
+	// source that noded cannot list stay unknown, however often they log in.
+	missPause = time.Second
 )
 
-// keyComments holds the comments of the unmanaged keys, and the requests to read the key files again, which
-// member.auditUnmanagedKeys serves. Its methods may be called concurrently.
+// keyComments holds the comments of the present and the most recently removed unmanaged keys. Its methods may be
+// called concurrently. The zero value is ready to use.
 type keyComments struct {
-	wake chan struct{} // gets a value for each request
-	read task.Bell     // rings after each read
-
-	mu        sync.Mutex
-	comments  map[string]keyComment // keyed by fingerprint
-	requested uint64                // the number of requests
-	served    uint64                // the number of requests that preceded the last finished read
-	waiting   time.Time             // since when requests have been waiting without a finished read
-	lookedUp  time.Time             // when a lookup last requested a read
+	mu       sync.Mutex
+	comments map[string]keyComment // keyed by fingerprint
+	missed   time.Time             // when find last asked for a read
 }
 
 type keyComment struct {
@@ -44,41 +33,15 @@ type keyComment struct {
 	seen time.Time // the time of the last read that found the key
 }
 
-func newKeyComments() *keyComments {
-	return &keyComments{wake: make(chan struct{}, 1), comments: map[string]keyComment{}}
-}
-
-// requestRead asks for a read of the key files, and returns at once.
-func (c *keyComments) requestRead() {
+// add records the keys that a read of the key files has found.
+func (c *keyComments) add(keys []rpc.RootKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.addRequest()
-}
-
-func (c *keyComments) addRequest() {
-	if c.served == c.requested {
-		c.waiting = time.Now()
+	if c.comments == nil {
+		c.comments = map[string]keyComment{}
 	}
-	c.requested++
-	task.Poke(c.wake)
-}
-
-// beginRead returns the number of requests that a read serves if it begins after the call.
-func (c *keyComments) beginRead() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.requested
-}
-
-// endRead records the keys that a read has found. served is the result of beginRead.
-func (c *keyComments) endRead(served uint64, keys []rpc.RootKey) {
-	defer c.read.Ring()
-	c.mu.Lock()
-	defer c.mu.Unlock()
 
 	now := time.Now()
-	c.served = served
-	c.waiting = now
 	for _, k := range slices.Backward(keys) { // sshd uses the first line that has the key
 		c.comments[sshkeys.Fingerprint(k.Key)] = keyComment{k.Comment, now}
 	}
@@ -91,32 +54,16 @@ func (c *keyComments) endRead(served uint64, keys []rpc.RootKey) {
 	}
 }
 
-// find returns the comment of the key with the given fingerprint, or "".
-//
-// A login can follow the addition of its key before noded has read the file. So for an unknown key, find requests a
-// read, and gives it commentPatience. That time counts from the oldest waiting request, so a disk that hangs delays
-// all lookups together by no more than that.
-func (c *keyComments) find(fingerprint string) string {
+// find returns the comment of the key with the given fingerprint, or "". needsRead is true if the key is unknown,
+// and no other lookup has had that result within missPause.
+func (c *keyComments) find(fingerprint string) (text string, needsRead bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if comment, isKnown := c.comments[fingerprint]; isKnown {
-		return comment.text
-	}
 
-	if time.Since(c.lookedUp) >= lookupPause {
-		c.lookedUp = time.Now()
-		c.addRequest()
+	comment, isKnown := c.comments[fingerprint]
+	if isKnown || time.Since(c.missed) < missPause {
+		return comment.text, false
 	}
-
-	deadline := c.waiting.Add(slack.Add(commentPatience))
-	for awaited := c.requested; c.served < awaited && time.Now().Before(deadline); {
-		read := c.read.Wait()
-		c.mu.Unlock()
-		select {
-		case <-read:
-		case <-time.After(time.Until(deadline)):
-		}
-		c.mu.Lock()
-	}
-	return c.comments[fingerprint].text
+	c.missed = time.Now()
+	return "", true
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/report/audit"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -25,13 +26,12 @@ func (m *member) auditUnmanagedKeys(ctx context.Context) error {
 	var recheck <-chan time.Time
 	for {
 		select {
-		case <-m.unmanaged.wake:
+		case <-m.logged.keysDue:
 		case <-recheck:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 
-		request := m.unmanaged.beginRead()
 		isListDue := m.logged.needsKeyList.Swap(false)
 		read := m.ssh.ListKnownRootKeys
 		if isListDue {
@@ -42,6 +42,7 @@ func (m *member) auditUnmanagedKeys(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx) // the read was cut short, so it says nothing about the keys
 		}
+		m.unmanaged.add(found.Keys)
 
 		switch changes, areExact := logged.compare(found, time.Now()); {
 		case isListDue:
@@ -51,7 +52,6 @@ func (m *member) auditUnmanagedKeys(ctx context.Context) error {
 		default:
 			m.auditAllAccess(false)
 		}
-		m.unmanaged.endRead(request, found.Keys)
 
 		recheck = nil
 		if logged.hasMissing() {
@@ -66,19 +66,27 @@ func (m *member) auditAll(events []audit.Event) {
 	}
 }
 
+// requestKeyRead has auditUnmanagedKeys read the key files again, and returns at once.
+func (m *member) requestKeyRead() { task.Poke(m.logged.keysDue) }
+
 // checkUnmanagedKeys has the unmanaged keys read again, unless a recent probe of root's keys shows that they are
 // unchanged. That probe runs for each beacon, so an idle node reads no file for this check.
 func (m *member) checkUnmanagedKeys() {
 	count, isCurrent := m.keyHealth.changes.readCount()
 	if last := m.logged.keyChanges.Swap(count); last != count || !isCurrent {
-		m.unmanaged.requestRead()
+		m.requestKeyRead()
 	}
 }
 
 // findUnmanagedComment returns the comment of the present or recently removed unmanaged key with the given
-// fingerprint, or "". It reads no file itself, and a disk that hangs does not block it; see keyComments.find.
+// fingerprint, or "". It never waits, because the code that ends revoked sessions also looks up keys. An unknown key
+// may be in a file that the kernel does not watch, so the files are then read again, before the key is deleted.
 func (m *member) findUnmanagedComment(fingerprint string) string {
-	return m.unmanaged.find(fingerprint)
+	comment, needsRead := m.unmanaged.find(fingerprint)
+	if needsRead {
+		m.requestKeyRead()
+	}
+	return comment
 }
 
 // loggedKeys holds the unmanaged keys that are present according to the audit log. The zero value means that no

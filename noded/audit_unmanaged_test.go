@@ -11,7 +11,6 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -75,11 +74,7 @@ func TestUnmanagedKeysAreLoggedWhenTheyChange(t *testing.T) {
 	_, h := founded(t)
 	m, vendor := h.member(), ct.SSHKey("vendor", 1)
 	line := "ssh-ed25519 " + base64.StdEncoding.EncodeToString(vendor.Blob) + " vendor\n"
-	h.poll("the first list is complete", func() bool {
-		m.unmanaged.mu.Lock()
-		defer m.unmanaged.mu.Unlock()
-		return m.unmanaged.served > 0
-	})
+	h.poll("the first list is complete", func() bool { return h.countAudit(`"unmanaged_key"`) > 0 }) // the fake sshd is a source that cannot be listed
 
 	h.appendKeys(line)
 	h.poll("the key is logged", func() bool { return h.countAudit(vendor.Fingerprint()) == 1 })
@@ -101,25 +96,27 @@ func TestUnmanagedKeysAreLoggedWhenTheyChange(t *testing.T) {
 	}
 }
 
-func TestCommentOfANewKey(t *testing.T) {
+func TestKeyComments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, found := newKeyComments(), makeRootKeys("vendor")
-		go func() {
-			<-c.wake
-			c.endRead(c.beginRead(), found.Keys)
-		}()
-		if got := c.find(found.Keys[0].Key.Fingerprint()); got != "vendor" {
-			t.Errorf("got %q for a key that no read had found yet, want vendor", got)
+		var c keyComments
+		vendor := makeRootKeys("vendor").Keys
+		want := func(when, text string, needsRead bool) {
+			t.Helper()
+			if got, asks := c.find(vendor[0].Key.Fingerprint()); got != text || asks != needsRead {
+				t.Errorf("%s: got %q and %t, want %q and %t", when, got, asks, text, needsRead)
+			}
 		}
+		want("unknown", "", true)
+		want("unknown again", "", false)
 
-		// Nobody serves the next request, as on a disk that hangs.
-		c.requestRead()
-		began := time.Now()
-		for range 100 {
-			c.find("unknown")
+		c.add(vendor)
+		c.add(nil)
+		want("removed", "vendor", false)
+
+		time.Sleep(missPause)
+		for i := range maxComments {
+			c.add(makeRootKeys(fmt.Sprint(i)).Keys)
 		}
-		if got, want := time.Since(began), slack.Add(commentPatience); got != want {
-			t.Errorf("the lookups took %s in all, want %s", got, want)
-		}
+		want("displaced by newer keys", "", true)
 	})
 }

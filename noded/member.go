@@ -51,7 +51,7 @@ type member struct {
 	links
 	audit     *audit.Log
 	logged    loggedAccess
-	unmanaged *keyComments
+	unmanaged keyComments
 	ssh       *sshfiles.Files
 	facts     *ssconf.Files
 	address   *masterip.Holder
@@ -122,7 +122,7 @@ func (m *member) prepare() {
 	m.keyHealth.wanted = make(chan struct{}, 1)
 	m.keyHealth.reported = make(chan struct{}, 1)
 	m.logged.reopened = make(chan struct{}, 1)
-	m.unmanaged = newKeyComments()
+	m.logged.keysDue = make(chan struct{}, 1)
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
 	m.logins = m.newSessions()
@@ -137,7 +137,7 @@ func (m *member) prepare() {
 		Unwatched: m.cfg.Unwatched,
 		Now:       m.cfg.now,
 		Log:       m.log,
-		OnChange:  m.unmanaged.requestRead,
+		OnChange:  m.requestKeyRead,
 		OnCheck:   func() { m.checkUnmanagedKeys(); m.noteAuditRecovery() },
 	})
 }

@@ -238,9 +238,6 @@ func (u *Reconciler) maintainFiles(ctx context.Context) error {
 			}
 		}
 
-		if check {
-			u.changes.notifyPostponed()
-		}
 		if checkAll {
 			u.cfg.OnCheck()
 			due = time.Now().Add(task.Align(chooseRound(v)))

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// echoTime is how long after noded's own write of authorized_keys the kernel may still report that write.
-const echoTime = 50 * time.Millisecond
+// echoTime is how long after noded's own write of authorized_keys a report of the kernel is taken for the echo of
+// that write. It is shorter than an SSH login.
+const echoTime = 20 * time.Millisecond
 
-// changeNotifier passes the kernel's reports on to ReconcilerConfig.OnChange. It does so at once, because a key may
-// be added, used and deleted before the debouncer lets the Reconciler read the file. But it postpones a report that
-// is probably the echo of noded's own write until that read, so that a revocation causes no further work while it
-// is under way.
+// changeNotifier passes the kernel's reports on to ReconcilerConfig.OnChange. It does not debounce them, because a
+// key may be added, used and deleted within a second. But it holds back the echoes of noded's own write, and passes
+// them on as one report after echoTime, so that the callback's work does not compete with a revocation.
 type changeNotifier struct {
 	notify func()
 
-	mu          sync.Mutex
-	isWriting   bool
-	written     time.Time // when the last write ended
-	isPostponed bool
+	mu        sync.Mutex
+	isWriting bool
+	written   time.Time // when the last write ended
+	isHolding bool      // a report is held back, and a timer will call release
 }
 
 // beginWrite records that noded may be writing authorized_keys until end is called.
@@ -39,18 +39,20 @@ func (n *changeNotifier) beginWrite() (end func()) {
 func (n *changeNotifier) noteEvent() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.isPostponed = n.isWriting || time.Since(n.written) < echoTime
-	if !n.isPostponed {
+
+	switch {
+	case n.isHolding:
+	case n.isWriting || time.Since(n.written) < echoTime:
+		n.isHolding = true
+		time.AfterFunc(echoTime, n.release)
+	default:
 		n.notify()
 	}
 }
 
-// notifyPostponed passes on the postponed reports, if there are any.
-func (n *changeNotifier) notifyPostponed() {
+func (n *changeNotifier) release() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.isPostponed {
-		n.isPostponed = false
-		n.notify()
-	}
+	n.isHolding = false
+	n.notify()
 }
