@@ -101,8 +101,10 @@ func foundJournalNode(t testing.TB, m *machines.Machine, name, deb, bin string) 
 
 	m.Must(t, "gnt-cluster init cluster.example.com --no-recovery-key")
 	m.Must(t, "ssh-keygen -q -N '' -f /root/ann && gnt-cluster admin add ann --ssh-key /root/ann.pub")
-	m.AwaitIdle(t)
-	return &journalNode{Machine: m, name: name, figures: map[string][]float64{}}
+
+	n := &journalNode{Machine: m, name: name, figures: map[string][]float64{}}
+	n.awaitRest(t)
+	return n
 }
 
 // measureLogins measures the bytes that noded writes for logins from many addresses.

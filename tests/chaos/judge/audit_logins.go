@@ -25,6 +25,9 @@ type loginTally struct {
 	logins  []Login
 	isShown []bool // for each login, whether a line or a count stands for it
 	faults  []Fault
+
+	// ifAbsent has for each login the rule that the answer breaks if it lacks the login, or "" if it breaks none.
+	ifAbsent []string
 }
 
 func (t *loginTally) report(rule, text string, e AuditEvent) {
@@ -34,6 +37,9 @@ func (t *loginTally) report(rule, text string, e AuditEvent) {
 func checkLogins(l *Ledger, s *Search) []Fault {
 	logins := slices.DeleteFunc(slices.Clone(l.Logins), func(login Login) bool { return s.Person != "" && login.Person != s.Person })
 	t := &loginTally{logins: logins, isShown: make([]bool, len(logins))}
+	for _, login := range logins {
+		t.ifAbsent = append(t.ifAbsent, login.judgeAbsence(l, s))
+	}
 
 	lines := slices.DeleteFunc(slices.Clone(s.Events), func(e AuditEvent) bool { return e.Act != "ssh_login" })
 	slices.SortStableFunc(lines, func(a, b AuditEvent) int { return a.Time.Compare(b.Time) })
@@ -49,7 +55,13 @@ func checkLogins(l *Ledger, s *Search) []Fault {
 	for _, e := range lines {
 		t.matchCount(e, l.isOwnKey(e.After["key"]))
 	}
-	return append(t.faults, t.findAbsent(l, s)...)
+	return append(t.faults, t.findAbsent()...)
+}
+
+// judgeAbsence returns the rule that the answer breaks if it lacks the login, or "" if it breaks none.
+func (l Login) judgeAbsence(ledger *Ledger, s *Search) string {
+	found := s.findCover(l.Period, func(about AuditSubject) bool { return about.Kind == kindNode && about.Name == l.Node })
+	return judgeAbsence(found, ledger.hasDisturbance(l.Period, func(d Disturbance) bool { return d.Node == l.Node && d.LosesLogins }))
 }
 
 // isOwnKey reports whether only the runner logs in with a key. Rolekey itself uses the candidates' keys,
@@ -79,21 +91,17 @@ func (t *loginTally) matchLine(e AuditEvent, isOwnKey bool) {
 	t.isShown[i] = true
 }
 
-// matchCount marks the further logins that a line counts. If a count does not give the time of its first
-// login or the clients' addresses, it may stand for any earlier login with its key.
+// matchCount marks the further logins that a line counts.
 func (t *loginTally) matchCount(e AuditEvent, isOwnKey bool) {
-	first, _ := time.Parse(time.RFC3339Nano, e.After["first"]) // the zero time leaves the period open
-	from := e.After["from"]
-
+	// A count does not say which logins of its period it lacks. It gets the benefit of the doubt, and first
+	// stands for those that the answer must have.
 	left := e.Count
-	for i, l := range t.logins {
-		isFromListed := from == "" || slices.ContainsFunc(strings.Split(from, ","), func(address string) bool {
-			return strings.HasPrefix(l.Remote, address+":")
-		})
-		fits := l.Node == e.Node && l.Key == e.After["key"] && l.overlaps(Period{first, e.Time}) && isFromListed
-		if left > 0 && fits && !t.isShown[i] {
-			t.isShown[i] = true
-			left--
+	for _, isRequired := range []bool{true, false} {
+		for i, l := range t.logins {
+			if left > 0 && !t.isShown[i] && isRequired == (t.ifAbsent[i] != "") && e.mayCount(l) {
+				t.isShown[i] = true
+				left--
+			}
 		}
 	}
 
@@ -102,17 +110,22 @@ func (t *loginTally) matchCount(e AuditEvent, isOwnKey bool) {
 	}
 }
 
-// findAbsent returns one fault for each node and rule, with the logins that the answer must not lack.
-func (t *loginTally) findAbsent(l *Ledger, s *Search) (faults []Fault) {
-	for i, login := range t.logins {
-		if t.isShown[i] {
-			continue
-		}
+// mayCount reports whether the line's count may stand for a login. A count that does not give the time of its
+// first login or the clients' addresses may stand for any earlier login with its key.
+func (e AuditEvent) mayCount(l Login) bool {
+	first, _ := time.Parse(time.RFC3339Nano, e.After["first"]) // the zero time leaves the period open
+	from := e.After["from"]
+	isFromListed := from == "" || slices.ContainsFunc(strings.Split(from, ","), func(address string) bool {
+		return strings.HasPrefix(l.Remote, address+":")
+	})
+	return l.Node == e.Node && l.Key == e.After["key"] && l.overlaps(Period{first, e.Time}) && isFromListed
+}
 
-		c := s.findCover(login.Period, func(about AuditSubject) bool { return about.Kind == kindNode && about.Name == login.Node })
-		mayBeLost := l.hasDisturbance(login.Period, func(d Disturbance) bool { return d.Node == login.Node && d.LosesLogins })
-		rule := judgeAbsence(c, mayBeLost)
-		if rule == "" {
+// findAbsent returns one fault for each node and rule, with the logins that the answer must not lack.
+func (t *loginTally) findAbsent() (faults []Fault) {
+	for i, login := range t.logins {
+		rule := t.ifAbsent[i]
+		if t.isShown[i] || rule == "" {
 			continue
 		}
 

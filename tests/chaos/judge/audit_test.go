@@ -101,6 +101,8 @@ func TestAuditLogins(t *testing.T) {
 
 	wantRules(t, "covered", "", dropEvent(0), disturb("n1", early, true), addGap(kindNode, "n1", early))
 	wantRules(t, "covered by an open period", "", dropEvent(0), disturb("n1", early, true), addGap(kindNode, "n1", always))
+	wantRules(t, "covered within a count", "", editEvent(1, func(e *AuditEvent) { e.Count = 1 }),
+		disturb("n1", makePeriod(15, 25), true), addGap(kindNode, "n1", makePeriod(15, 25)))
 	wantRules(t, "lost silently", RuleRecorded, dropEvent(0), disturb("n1", early, true))
 	wantRules(t, "gap begins too late", RuleRecorded, dropEvent(0), disturb("n1", early, true), addGap(kindNode, "n1", makePeriod(12, 15)))
 	wantRules(t, "gap ends too early", RuleRecorded, dropEvent(0), disturb("n1", early, true), addGap(kindNode, "n1", makePeriod(5, 8)))
