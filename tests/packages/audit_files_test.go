@@ -29,6 +29,7 @@ func TestAuditLogUpkeep(t *testing.T) {
 		s.breakMasterdLog(all[0], "bob")
 		s.breakMasterdLog(all[1], "carol")
 		s.deleteNodedLog()
+		s.dropLogins()
 		s.useTemporaryKey()
 		s.stopWithBrokenLog()
 	})
@@ -99,6 +100,17 @@ func (s site) breakMasterdLog(m *machines.Machine, person string) {
 func (s site) deleteNodedLog() {
 	s.want(0, "rm /var/log/rolekey/noded-audit.log && $ssh root@192.0.2.11 true")
 	s.await("cd /var/log/rolekey && grep -q access_listed noded-audit.log && grep ssh_login noded-audit.log | grep $p")
+}
+
+// dropLogins: a setting that hides logins is a notice, whose command finds that setting.
+func (s site) dropLogins() {
+	s.want(0, "configure 'LogLevel ERROR'")
+	s.await("gnt-cluster status | grep LogLevel")
+	s.want(0, "gnt-cluster status", "All is well", "NOTICE: node1.example.com: SSH logins are missing")
+	s.want(0, "$(gnt-cluster status | grep -o 'grep -ri .*')", "10-site.conf:LogLevel ERROR")
+
+	s.want(0, "configure 'LogLevel INFO'")
+	s.await("$ssh root@192.0.2.11 true && ! gnt-cluster status | grep LogLevel")
 }
 
 func (s site) useTemporaryKey() {
