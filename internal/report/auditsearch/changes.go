@@ -83,17 +83,17 @@ type hole struct {
 	gap           Gap
 }
 
-// name describes the entries of h, with the epochs and indexes that the events have.
-func (h hole) name() string {
+// describeEntries names the entries of h, with the epochs and indexes that the events have.
+func (h hole) describeEntries() string {
 	switch {
 	case h.after.Epoch == 0:
-		return "since the cluster was created"
+		return "all entries"
 	case h.before.Epoch == h.after.Epoch:
-		return fmt.Sprintf("%d to %d of epoch %d", h.before.Last.Index+1, h.after.After.Index, h.after.Epoch)
+		return fmt.Sprintf("entries %d to %d of epoch %d,", h.before.Last.Index+1, h.after.After.Index, h.after.Epoch)
 	case h.before.Epoch == 0:
-		return fmt.Sprintf("up to %d of epoch %d", h.after.After.Index, h.after.Epoch)
+		return fmt.Sprintf("entries up to %d of epoch %d,", h.after.After.Index, h.after.Epoch)
 	}
-	return fmt.Sprintf("after %d of epoch %d", h.before.Last.Index, h.before.Epoch)
+	return fmt.Sprintf("entries after %d of epoch %d,", h.before.Last.Index, h.before.Epoch)
 }
 
 // findHoles returns the ranges of entries that the set lacks before its last one. created is when the cluster was

@@ -106,7 +106,7 @@ func TestMissingChangesAtTheEdges(t *testing.T) {
 	skipped := format(audit.Line{Time: at(5), Act: audit.ChangesSkipped, Epoch: 1, Index: 50})
 	for name, test := range map[string]struct{ master, other, want string }{
 		"complete":            {change(1, 1, 0), "", ""},
-		"no log":              {"", "", "since the cluster was created 0.."},
+		"no log":              {"", "", "all entries since 2027-01-01T00:00:00Z 0.."},
 		"first master gone":   {change(1, 4, 3), "", "up to 30 of epoch 1 0..3"},
 		"recovery":            {change(1, 1, 0) + change(2, 4, 3), "", "after 10 of epoch 1 1..3"},
 		"master has skipped":  {change(1, 1, 0) + skipped, "", "11 to 50 of epoch 1 1..5"},
@@ -122,7 +122,8 @@ func TestMissingChangesAtTheEdges(t *testing.T) {
 
 		var got []string
 		for _, s := range listMissingChanges(findings) {
-			got = append(got, s.Name, formatDays(s.Since, s.Until))
+			entries, _, _ := strings.Cut(strings.TrimPrefix(s.Detail, "entries "), ",")
+			got = append(got, entries, formatDays(s.Since, s.Until))
 		}
 		if strings.Join(got, " ") != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)

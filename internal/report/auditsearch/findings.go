@@ -108,7 +108,7 @@ const KindChanges finding.Kind = "changes"
 func describeMissingChanges(holes []hole) finding.Finding {
 	f := newGapFinding("no node that was searched has logged them")
 	for _, h := range holes {
-		f.Subjects = append(f.Subjects, makeSubject(KindChanges, h.name(), "", h.gap))
+		f.Subjects = append(f.Subjects, makeSubject(KindChanges, "to the cluster", h.describeEntries(), h.gap))
 	}
 	return f
 }
