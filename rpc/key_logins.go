@@ -33,7 +33,7 @@ type KeyLoginsRequest struct {
 
 // KeyLoginsReply is the reply to MethodKeyLogins.
 type KeyLoginsReply struct {
-	Logins []KeyLogin `json:"logins,omitempty"` // the oldest first
+	Logins []KeyLogin `json:"logins,omitempty"` // in the order in which noded has read them
 
 	// Now is the current boot, and the time on its monotonic clock at which the reply was made.
 	Now remaining.Position `json:"now"`
@@ -52,13 +52,13 @@ type KeyLoginsReply struct {
 type KeyLogin struct {
 	remaining.Position
 
-	// Key is the key's SHA256 fingerprint. It is empty if the node had no room for this login, and
-	// possibly for earlier ones with other keys.
+	// Key is the key's SHA256 fingerprint. It is empty if sshd's line had no readable one. It is also empty if
+	// the node had no room for this login, and possibly for earlier ones with other keys.
 	Key  string     `json:"key,omitempty"`
 	From netip.Addr `json:"from,omitzero"`
 
-	// Omitted is the number of logins with the same key and address between the previous such KeyLogin
-	// and this one, for which the node had no room.
+	// Omitted is the number of logins with the same key, from any address, between the previous such
+	// KeyLogin and this one, for which the node had no room.
 	Omitted uint32 `json:"omitted,omitempty"`
 
 	// Time is the time of the login by the node's clock, which may be wrong. Estimate is that time by

@@ -233,6 +233,8 @@ var pure = map[string]string{
 	"masterd/services/restarts": "a restart permit follows from state, reports and time",
 	"masterd/services/rotation": "any master must continue a rotation in the same way",
 	"masterd/state":             "every replica must compute the same",
+	"noded/loginreader/seen":    "a replay must recognize the same logins",
+	"noded/loginreader/tally":   "the allowance follows from the logins' own times",
 }
 
 // apart lists the packages that import nothing of this module, and the reason.
