@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"go.uber.org/zap"
-
 	"rolekey/cluster"
 	"rolekey/masterd/access"
 	"rolekey/masterd/health"
@@ -20,14 +18,6 @@ func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 }
 
 func (d *Daemon) isAuditFailing() bool { return !d.audit.FindFailure().IsZero() }
-
-// ReportUnwrittenAudit says in the daemon's own log if the audit log could not write its last lines. Call it after
-// Run has returned.
-func (d *Daemon) ReportUnwrittenAudit() {
-	if since := d.audit.FindFailure(); !since.IsZero() {
-		d.log.Error("the last lines of the audit log are lost, because it could not be written", zap.Time("since", since))
-	}
-}
 
 // addStall adds a finding to the assessment if the cluster is stalled and cannot make changes, and sets
 // the assessment's level accordingly. It returns a.

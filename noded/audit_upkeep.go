@@ -3,8 +3,6 @@ package noded
 import (
 	"context"
 
-	"go.uber.org/zap"
-
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -51,12 +49,5 @@ func (m *member) noteAuditRecovery() {
 	isFailing := !m.audit.FindFailure().IsZero()
 	if wasFailing := m.logged.wasFailing.Swap(isFailing); wasFailing && !isFailing {
 		task.Poke(m.logged.reopened)
-	}
-}
-
-// reportUnwrittenAudit says in the daemon's own log if the audit log, which has stopped, could not write its last lines.
-func (d *Daemon) reportUnwrittenAudit() {
-	if since := d.audit.FindFailure(); !since.IsZero() {
-		d.log.Error("the last lines of the audit log are lost, because it could not be written", zap.Time("since", since))
 	}
 }

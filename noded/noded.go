@@ -94,7 +94,6 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 		return errors.Join(fmt.Errorf("listen: %w", err), l.Close())
 	}
 
-	defer d.reportUnwrittenAudit()
 	defer d.audit.Start(ctx, buildinfo.Version())()
 	watched, err := monitor.New(d.configureMonitor())
 	if err != nil {

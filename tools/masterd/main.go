@@ -125,7 +125,6 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	d := masterd.New(cfg)
 	defer reloadOnSIGHUP(log, d.Reload)()
 	err := d.Run(ctx, func() { ready(log) })
-	d.ReportUnwrittenAudit()
 	if ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
 		log.Info("stopped")
 		return nil

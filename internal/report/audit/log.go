@@ -186,8 +186,10 @@ func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 	return func() {
 		l.Write(Event{Act: DaemonStopped, Op: software})
 		cancel()
-		if err := <-ended; err != nil {
-			l.cfg.Log.Error("the end of the audit log is lost", zap.Error(err))
+
+		err := <-ended
+		if err != nil || !l.FindFailure().IsZero() {
+			l.cfg.Log.Error("the last lines of the audit log are lost, because it could not be written", zap.Error(err))
 		}
 	}
 }

@@ -33,10 +33,31 @@ const (
 var endOfTime = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // rotatedSuffix matches what logrotate appends to the name of a log: a number or a date, and optionally the
-// extension of a compressor.
+// extensions of its option addextension and of a compressor.
 var rotatedSuffix = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^([._-][0-9](?:[0-9._-]*[0-9])?)(\.[A-Za-z][A-Za-z0-9]*)?$`)
+	return regexp.MustCompile(`^([._-][0-9](?:[0-9._-]*[0-9])?)((?:\.[A-Za-z][A-Za-z0-9]*){0,2})$`)
 })
+
+// parseName returns the file with the given name. ok is false if that is no file of the log whose current file is
+// named current.
+func parseName(name, current string) (f *file, ok bool) {
+	if name == current {
+		return &file{}, true
+	}
+
+	// With "addextension .log", the number precedes the log's own extension.
+	ownExtension := filepath.Ext(current)
+	suffix, isAppended := strings.CutPrefix(name, current)
+	if !isAppended {
+		suffix, ok = strings.CutPrefix(name, strings.TrimSuffix(current, ownExtension))
+	}
+
+	parts := rotatedSuffix().FindStringSubmatch(suffix)
+	if parts == nil || !(isAppended || (ok && strings.HasPrefix(parts[2], ownExtension))) {
+		return nil, false
+	}
+	return &file{rotationSuffix: parts[1], extension: parts[2]}, true
+}
 
 // Log identifies the audit log of one daemon.
 type Log struct {
@@ -50,7 +71,7 @@ type Log struct {
 // file is the current file of a log, or a rotated one.
 type file struct {
 	rotationSuffix string // the number or date in the name, such as ".2" or "-20270301"; empty for the current file
-	extension      string // the compressor's extension, such as ".gz"
+	extension      string // what follows that suffix, such as ".gz"
 
 	handle *os.File // nil if the file cannot be read
 	size   int64    // the size when the file was opened; later lines are not read
@@ -79,6 +100,11 @@ func openLog(ctx context.Context, log Log, r *reader) ([]*file, error) {
 	var files []*file
 	for _, f := range opened {
 		f.first = r.readFirstTime(ctx, f)
+		if f.first.IsZero() && f.extension != "" && !f.isGzipped() { // it has another compressor's format
+			closeFiles(f)
+			f.handle = nil
+		}
+
 		if len(files) > 0 && f.isCopyOf(files[len(files)-1]) {
 			closeFiles(f)
 		} else {
@@ -111,8 +137,8 @@ func openFiles(ctx context.Context, path string) ([]*file, error) {
 
 		var files []*file
 		isStable := true
-		for suffix, listed := range before {
-			f, opened := openFile(path, suffix, listed)
+		for name, listed := range before {
+			f, opened := openFile(path, name, listed)
 			files = append(files, f)
 			isStable = isStable && os.SameFile(listed, opened)
 		}
@@ -127,7 +153,7 @@ func openFiles(ctx context.Context, path string) ([]*file, error) {
 	return nil, errors.New("the files of the log keep changing")
 }
 
-// listFiles returns the files of the log at path, keyed by what their names append to path. The value is nil
+// listFiles returns the files of the log at path, keyed by name. The value is nil
 // for a file that has just been renamed.
 func listFiles(path string) (map[string]fs.FileInfo, error) {
 	entries, err := os.ReadDir(filepath.Dir(path))
@@ -137,9 +163,8 @@ func listFiles(path string) (map[string]fs.FileInfo, error) {
 
 	found := map[string]fs.FileInfo{}
 	for _, e := range entries {
-		suffix, ok := strings.CutPrefix(e.Name(), filepath.Base(path))
-		if ok && (suffix == "" || rotatedSuffix().MatchString(suffix)) {
-			found[suffix], _ = e.Info()
+		if _, ok := parseName(e.Name(), filepath.Base(path)); ok {
+			found[e.Name()], _ = e.Info()
 		}
 	}
 
@@ -152,17 +177,14 @@ func listFiles(path string) (map[string]fs.FileInfo, error) {
 // openFile opens one file that listFiles has found. It opens only regular files, and never follows a link or
 // waits for a FIFO. The second result describes the file that had the name at that moment, and is nil if
 // there was none.
-func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
-	f := &file{}
-	if parts := rotatedSuffix().FindStringSubmatch(suffix); parts != nil {
-		f.rotationSuffix = parts[1]
-		f.extension = parts[2]
-	}
-	if listed == nil || !listed.Mode().IsRegular() || (f.extension != "" && f.extension != ".gz") {
+func openFile(path, name string, listed fs.FileInfo) (*file, fs.FileInfo) {
+	f, _ := parseName(name, filepath.Base(path))
+	if listed == nil || !listed.Mode().IsRegular() {
 		return f, listed
 	}
 
-	handle, err := os.OpenFile(path+suffix, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	const flags = os.O_RDONLY | syscall.O_NOFOLLOW | syscall.O_NONBLOCK | syscall.O_NOCTTY
+	handle, err := os.OpenFile(filepath.Join(filepath.Dir(path), name), flags, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
@@ -178,6 +200,8 @@ func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
 	f.size = opened.Size()
 	return f, opened
 }
+
+func (f *file) isGzipped() bool { return strings.HasSuffix(f.extension, ".gz") }
 
 // hasShrunk reports whether f was truncated after it was opened, as logrotate's option copytruncate does.
 func (f *file) hasShrunk() bool {
@@ -217,7 +241,8 @@ func compareNames(a, b *file) int {
 // isCopyOf reports whether f is the file into which logrotate is compressing plain. Both exist until it has
 // finished.
 func (f *file) isCopyOf(plain *file) bool {
-	return f.rotationSuffix == plain.rotationSuffix && plain.extension == "" && (f.first.IsZero() || f.first.Equal(plain.first))
+	hasItsName := f.rotationSuffix == plain.rotationSuffix && strings.HasPrefix(f.extension, plain.extension)
+	return hasItsName && (f.first.IsZero() || f.first.Equal(plain.first))
 }
 
 // countMissing sets missingAfter in files, which must be sorted by compareNames.

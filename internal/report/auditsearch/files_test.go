@@ -29,11 +29,19 @@ func TestNamesOfRotatedFiles(t *testing.T) {
 		"other files":         {map[string]string{"": a, ".bak": b, "~": c, "ger.1": d}, "a"},
 		"missing numbers":     {map[string]string{".4.gz": a, ".1": c, "": d}, "a c d [files-missing 2]"},
 		"no current file":     {map[string]string{".1": a}, "a [files-missing 1]"},
-		"other compressors":   {map[string]string{".3.xz": a, ".2.zst": b, ".1": c, "": d}, "c d [unreadable 2]"},
+		"other compressors":   {map[string]string{".3.xz": "\xfd7zXZ\n", ".2.zst": "(\xb5/\xfd", ".1": c, "": d}, "c d [unreadable 2]"},
+		"addextension":        {map[string]string{".2.old.gz": a, ".1.old": b, "": c}, "a b c"},
 		"no files":            {nil, "[starts-late 0]"},
 	} {
 		t.Run(name, func(t *testing.T) { checkSearch(t, newLog(t, test.files), during(0, 30), test.want) })
 	}
+}
+
+func TestNumberBeforeTheLogsExtension(t *testing.T) {
+	log := newLog(t, map[string]string{"": login(14, "c")})
+	stem := Log{Path: strings.TrimSuffix(log.Path, ".log")}
+	writeFiles(t, stem, map[string]string{".2.log.gz": login(0, "a"), ".1.log": login(7, "b"), ".3": login(1, "x"), ".3.txt": login(1, "x")})
+	checkSearch(t, log, during(0, 30), "a b c")
 }
 
 func TestOldDefectsDoNotAffectARecentPeriod(t *testing.T) {

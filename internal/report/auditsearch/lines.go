@@ -52,7 +52,7 @@ func (r *reader) readLines(ctx context.Context, f *file, limit int64, visit func
 	}
 
 	var content io.Reader = io.NewSectionReader(f.handle, 0, f.size)
-	if f.extension != "" {
+	if f.isGzipped() {
 		r.compressed.Reset(cancelableReader{ctx, content}) // compressed data can be long without any output
 		if err := r.gzip.Reset(r.compressed); err != nil {
 			return err
