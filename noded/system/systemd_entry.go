@@ -53,6 +53,7 @@ type entry struct {
 	PID       int    `json:"_PID,string"`
 	Exe       string `json:"_EXE"`
 	Transport string `json:"_TRANSPORT"`
+	Program   string `json:"SYSLOG_IDENTIFIER"`
 	Monotonic int64  `json:"__MONOTONIC_TIMESTAMP,string"` // in microseconds
 	Realtime  int64  `json:"__REALTIME_TIMESTAMP,string"`
 	Message   string `json:"MESSAGE"`
@@ -62,7 +63,7 @@ type entry struct {
 
 // entryFields is the value for journalctl's --output-fields option. It lists the fields of the entry
 // struct that journalctl prints only on request.
-const entryFields = "_UID,_PID,_EXE,_TRANSPORT,MESSAGE,SESSION_ID,LEADER"
+const entryFields = "_UID,_PID,_EXE,_TRANSPORT,SYSLOG_IDENTIFIER,MESSAGE,SESSION_ID,LEADER"
 
 // sshdPrograms are the names of the programs that log a successful SSH authentication. sshd-session
 // exists since OpenSSH 9.8.
@@ -75,8 +76,13 @@ func parseEntry(line []byte, boot string, programs []string) (e entry, ok bool) 
 		// Decoding also fails if a journal field is binary or has several values.
 		return entry{}, false
 	}
-	// The path ends in " (deleted)" if an upgrade has replaced the executable of a running process.
-	program := path.Base(strings.TrimSuffix(e.Exe, " (deleted)"))
+
+	// The path ends in " (deleted)" if an upgrade has replaced the executable of a running process. journald knows
+	// no path if the process had exited when journald read the message, as after a short login.
+	program := e.Program
+	if e.Exe != "" {
+		program = path.Base(strings.TrimSuffix(e.Exe, " (deleted)"))
+	}
 	return e, e.Boot == boot && e.UID == "0" && e.PID > 0 && slices.Contains(programs, program)
 }
 

@@ -102,7 +102,7 @@ func (h *Systemd) readLogins(ctx context.Context, found func(Login), args ...str
 func (h *Systemd) grepLogins(ctx context.Context, boot string, found func(Login), args ...string) error {
 	args = append(args, "_BOOT_ID="+boot, "_UID=0", "_TRANSPORT=syslog")
 	for _, program := range sshdPrograms {
-		args = append(args, "_COMM="+program)
+		args = append(args, "SYSLOG_IDENTIFIER="+program)
 	}
 
 	hasOutput := false

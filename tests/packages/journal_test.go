@@ -2,6 +2,7 @@ package packages
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -38,6 +39,7 @@ func TestG4EveryLoginIsLoggedOnce(t *testing.T) {
 			{"followed", true, site.logInAmongFailures},
 			{"careful", true, site.logInWithSecondFactor},
 			{"certified", true, site.logInWithCertificate},
+			{"brief", true, site.logInWhileJournalWaits},
 			{"busy", false, site.logInAroundCrash},
 			{"rebooted", false, site.logInBeforeReboots},
 			{"silent", true, site.logInAfterJournalIsReplaced},
@@ -148,6 +150,18 @@ configure 'TrustedUserCAKeys /root/ca.pub' && $ssh -F /dev/null -o 'PubkeyAccept
 	if l := s.wantSearched(1); l.After["certificate"] != "vault token" || l.After["serial"] != "42" || l.After["authority"] != authority {
 		s.t.Errorf("got %+v, want the certificate's ID, serial and CA", l)
 	}
+}
+
+// logInWhileJournalWaits: sshd's process has exited when journald reads its line, so the entry names no executable.
+func (s site) logInWhileJournalWaits() {
+	const signal = "kill -%s $(systemctl show --value -p MainPID systemd-journald)"
+	s.want(0, "configure 'UsePAM no' && "+fmt.Sprintf(signal, "STOP"))
+	defer s.want(0, "configure")
+
+	s.want(0, logInToItself)
+	s.await("! pgrep -f '^sshd(-session)?: root'")
+	s.want(0, fmt.Sprintf(signal, "CONT"))
+	s.wantSearched(1)
 }
 
 // logInAroundCrash: the crash loses a count that is not written yet.
