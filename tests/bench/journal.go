@@ -32,7 +32,7 @@ for my $n (1 .. $ARGV[0]) {
 }
 exit system("journalctl --sync") >> 8;`
 
-// The steps of the part journal.
+// The steps of the parts journal and logins.
 const (
 	following    = "following 300,000 failed logins"
 	starting     = "a start after 300,000 failed logins"
@@ -47,8 +47,27 @@ type journalNode struct {
 	figures map[string][]float64 // by step
 }
 
-// measureJournal compares what noded needs for failed and for successful logins with the last release.
-func measureJournal(ctx context.Context, rounds int) error {
+// compareFailedLogins compares noded's processor time for failed logins with that of the last release.
+func compareFailedLogins(ctx context.Context, rounds int) error {
+	return measureInTurns(ctx, rounds, (*journalNode).measureFlood, func(old, present *journalNode) {
+		for _, step := range []string{following, starting} {
+			showLowered(step+", noded's time", "ms", step, old, present)
+		}
+	})
+}
+
+// compareLoginWrites compares the bytes that noded writes for a login with those of the last release.
+func compareLoginWrites(ctx context.Context, rounds int) error {
+	return measureInTurns(ctx, rounds, (*journalNode).measureLogins, func(old, present *journalNode) {
+		for _, step := range []string{rapidLogins, spacedLogins} {
+			showLowered(step+", bytes written for each", "B", step, old, present)
+		}
+	})
+}
+
+// measureInTurns runs measure in each round on a node of the last release and on one of this code, and then
+// passes both nodes to report.
+func measureInTurns(ctx context.Context, rounds int, measure func(*journalNode, testing.TB), report func(old, present *journalNode)) error {
 	last, bin, err := buildLastRelease(ctx)
 	if err != nil {
 		return err
@@ -60,20 +79,12 @@ func measureJournal(ctx context.Context, rounds int) error {
 
 		order := []*journalNode{old, present}
 		for range rounds {
-			for _, measure := range []func(*journalNode, testing.TB){(*journalNode).measureLogins, (*journalNode).measureFlood} {
-				for _, n := range order {
-					measure(n, t)
-				}
+			for _, n := range order {
+				measure(n, t)
 			}
 			slices.Reverse(order)
 		}
-
-		for _, step := range []string{following, starting} {
-			showLowered(step+", noded's time", "ms", step, old, present)
-		}
-		for _, step := range []string{rapidLogins, spacedLogins} {
-			showLowered(step+", bytes written for each", "B", step, old, present)
-		}
+		report(old, present)
 	})
 }
 
