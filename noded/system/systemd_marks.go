@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -33,11 +35,21 @@ type Mark struct {
 func (m Mark) formatStart() []string {
 	switch {
 	case m.Cursor != "":
-		return []string{"--cursor=" + m.Cursor}
+		return []string{"--cursor=" + dropSequenceNumber(m.Cursor)}
 	case !m.Time.IsZero():
 		return []string{fmt.Sprintf("--since=@%d", max(m.Time.Unix()-1, 1))}
 	}
 	return nil
+}
+
+// dropSequenceNumber removes the sequence number from a cursor, so that journalctl seeks by the boot and the
+// monotonic time. journald can give entries lower numbers when it moves them from /run to /var, and journalctl
+// would then skip later entries.
+func dropSequenceNumber(cursor string) string {
+	fields := slices.DeleteFunc(strings.Split(cursor, ";"), func(field string) bool {
+		return strings.HasPrefix(field, "s=") || strings.HasPrefix(field, "i=")
+	})
+	return strings.Join(fields, ";")
 }
 
 // FindFirst returns the first entry of the boot from.Boot at or after the mark, whoever has logged it. The result
