@@ -3,9 +3,9 @@ package auditsearch
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"rolekey/cluster"
@@ -115,22 +115,30 @@ func (l changeRanges) findHoles(created time.Time) (holes []hole) {
 	return holes
 }
 
-// peekRange returns the range that a line of the time t proves, without decoding all of the line. The boolean
-// result is false if the line has no link.
-func peekRange(t time.Time, text []byte) (ChangeRange, bool) {
-	// The link is the last member, and the only one whose value has a number "index". The epoch and the index precede
-	// it. A quote inside a JSON string is escaped, so a value cannot imitate these names.
-	tail := text[max(0, len(text)-maxLinkText):]
-	at := bytes.Index(tail, []byte(`,"epoch":`))
-	if at < 0 || !bytes.HasSuffix(tail, []byte("}}")) {
-		return ChangeRange{}, false
+// peekRange returns the range that a line of the time t proves. It does not decode the line, because a search
+// passes all lines of masterd's files here. The boolean result is false if the line has no link.
+func peekRange(t time.Time, text []byte) (r ChangeRange, ok bool) {
+	// The line ends with the epoch, the index and the link. A quote inside a JSON string is escaped, and all values of
+	// "before" and "after" are strings, so nothing else can look like these members.
+	tail, ok := bytes.CutSuffix(text[max(0, len(text)-maxLinkText):], []byte("}}"))
+	_, tail, _ = bytes.CutLast(tail, []byte(`,"epoch":`))
+	epoch, tail, _ := bytes.Cut(tail, []byte(`,"index":`))
+	index, tail, _ := bytes.Cut(tail, []byte(`,"follows":{"index":`))
+	previous, previousTime, hasTime := bytes.Cut(tail, []byte(`,"time":`))
+
+	parse := func(digits []byte) uint64 {
+		n, err := strconv.ParseUint(string(digits), 10, 64)
+		ok = ok && err == nil
+		return n
+	}
+	if !ok || len(previous) == 0 || (hasTime && r.After.Time.UnmarshalJSON(previousTime) != nil) {
+		return r, false
 	}
 
-	var l audit.Line
-	if json.Unmarshal(append([]byte("{"), tail[at+1:]...), &l) != nil || l.Follows == nil {
-		return ChangeRange{}, false
-	}
-	return ChangeRange{l.Epoch, *l.Follows, audit.Link{Index: l.Index, Time: t}}, l.Follows.Index < l.Index
+	r.Epoch = parse(epoch)
+	r.After.Index = parse(previous)
+	r.Last = audit.Link{Index: parse(index), Time: t}
+	return r, ok && r.After.Index < r.Last.Index
 }
 
 // maxLinkText is more than the length of the members "epoch", "index" and "follows" together.

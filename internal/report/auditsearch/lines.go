@@ -17,6 +17,7 @@ import (
 const (
 	bufferSize = 64 << 10 // must exceed audit.MaxLine
 	headSize   = 1 << 20  // how many bytes of a file readFirstTime examines at most
+	startSize  = 512      // how many bytes of a file usually hold its first line
 )
 
 var errUnreadable = errors.New("the file cannot be opened")
@@ -86,12 +87,22 @@ func (r *reader) readLines(ctx context.Context, f *file, limit int64, visit func
 
 // readFirstTime returns the time of the first event in f, or the zero time if it finds none.
 func (r *reader) readFirstTime(ctx context.Context, f *file) (first time.Time) {
-	_ = r.readLines(ctx, f, headSize, func(text []byte) bool { // a search that needs the file reports the error
-		if l, ok := decodeLine(text); ok {
-			first = l.Time
+	// Each search does this for every file, and gzip would unpack 32 KiB before it yields a line. So try the
+	// file's first bytes alone.
+	start := *f
+	start.size = min(f.size, startSize)
+
+	for _, part := range []*file{&start, f} {
+		_ = r.readLines(ctx, part, headSize, func(text []byte) bool { // a search that needs the file reports the error
+			if l, ok := decodeLine(text); ok {
+				first = l.Time
+			}
+			return first.IsZero()
+		})
+		if !first.IsZero() {
+			break
 		}
-		return first.IsZero()
-	})
+	}
 	return first
 }
 

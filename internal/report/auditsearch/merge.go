@@ -48,6 +48,12 @@ func (m *Merger) Add(node cluster.Name, r Result) {
 	var index uint64
 	var number int64
 	for _, text := range events {
+		// Most events of a large cluster are too old for the limit, and need not be decoded.
+		if t, _, ok := peekLine(text); ok && m.found.hasDropped(&event{time: t.Add(1)}) {
+			oldest = cmp.Or(oldest, t)
+			continue
+		}
+
 		l, ok := decodeLine(text)
 		if !ok || !isDaemon(l.Daemon) {
 			damaged++

@@ -31,6 +31,9 @@ func searchLogs(ctx context.Context, logs []Log, q Query, alwaysRead int64) (Res
 	s.alwaysRead = alwaysRead
 	r := newReader()
 	for _, log := range logs {
+		if log.Daemon == masterd && q.isLimitedTo(accessActs...) {
+			continue
+		}
 		if err := s.readLog(ctx, log, r); err != nil {
 			return Result{}, err
 		}
@@ -152,14 +155,20 @@ func (s *search) wants(t time.Time, name, text []byte) bool {
 		}
 	}
 
-	if isAmong(name, audit.LinesLost, audit.LinesLeftOut, audit.ChangesSkipped) || isMark(audit.Act(name)) {
-		return true
-	}
-
 	p := s.findOpenPeriod()
-	isLogin := isAmong(name, audit.SSHLogin)
-	if isLogin { // the line may count logins that are older than itself
-		p.until = p.until.Add(audit.MaxCountSpan)
+	isLogin := false
+	switch act := audit.Act(name); act {
+	case audit.SSHLogin:
+		isLogin = true
+		if !t.Before(p.until) { // the line may count logins that are older than itself
+			p.until = p.until.Add(audit.MaxCountSpan)
+		}
+	case audit.LinesLost, audit.LinesLeftOut, audit.ChangesSkipped:
+		return true
+	default:
+		if isMark(act) {
+			return true
+		}
 	}
 
 	switch {
@@ -169,8 +178,12 @@ func (s *search) wants(t time.Time, name, text []byte) bool {
 		return false
 	case s.query.Person == "":
 		return len(s.query.Acts) == 0 || isAmong(name, s.query.Acts...)
-	case isLogin && !bytes.Contains(text, []byte(`"key":"`)):
-		return true
+	case isLogin && !s.query.selectsAny(audit.SSHLogin):
+		return false
+	case isLogin:
+		return s.person.mayOccurIn(text) || !hasKey(text)
+	case s.query.isLimitedTo(audit.SSHLogin):
+		return false
 	case s.log.Daemon == masterd && bytes.Contains(text, []byte(`,"cut":true`)):
 		return true
 	}
@@ -178,6 +191,12 @@ func (s *search) wants(t time.Time, name, text []byte) bool {
 	// Lines with other acts than those of the query can show whose request caused a side effect.
 	isJob := isAmong(name, jobActs...)
 	return s.person.mayOccurIn(text) || isAmong(name, sideEffectActs...) || (isJob && bytes.Contains(text, []byte(teamJob)))
+}
+
+// hasKey reports whether the line of a login has "after.key".
+func hasKey(text []byte) bool {
+	_, values, _ := bytes.Cut(text[1:], []byte("{")) // a single rare byte is found fastest
+	return bytes.Contains(values, []byte(`"key":"`))
 }
 
 func isAmong(act []byte, acts ...audit.Act) bool {
