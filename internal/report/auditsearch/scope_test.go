@@ -39,6 +39,7 @@ func TestAnswerNamesWhatItLacksAndNothingElse(t *testing.T) {
 		"own logs":            {query: during(0, 9)},
 		"first of two joins":  {scope: Scope{Members: member(3, true)}, query: during(0, 9)},
 		"installed again":     {scope: Scope{Members: member(1, true)}, query: during(0, 9), want: "the machine was 1..3"},
+		"its changes":         {scope: Scope{Members: member(1, true)}, query: only(audit.ChangeCommitted), want: "the machine was 1..3"},
 		"before the node":     {scope: Scope{Members: member(1, true)}, query: during(0, 0.5)},
 		"after the new join":  {scope: Scope{Members: member(1, true)}, query: during(4, 9)},
 

@@ -87,6 +87,16 @@ func (s *search) readLog(ctx context.Context, log Log, r *reader) error {
 		return r.readEvents(ctx, files, i, s)
 	}
 
+	// noded logs no changes. For these, its log only has to show when the machine first joined.
+	if log.Daemon == noded && len(files) > 0 && s.query.isLimitedTo(changeActs...) {
+		err := read(0)
+		s.firstJoin = findFirstJoin(s.listGaps())
+		if !s.firstJoin.IsZero() {
+			s.addGap(OutsideCluster, 0, time.Time{}, s.firstJoin)
+		}
+		return err
+	}
+
 	var later []int // the skipped files that follow the period, the newest first
 	for i, f := range slices.Backward(files) {
 		if f.size <= s.alwaysRead || f.mayCover(s.findOpenPeriod()) {
