@@ -20,6 +20,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -32,8 +33,8 @@ const (
 	// comparePause is the longest time between two comparisons.
 	comparePause = 3 * time.Minute
 
-	// requestDelay is the time between CompareSoon and the comparison, which keeps the comparison out of the way of
-	// a revocation. requestPause is the shortest time between a comparison and one that CompareSoon causes.
+	// requestDelay is the time between CheckSoon and the check, which keeps the check out of the way of a revocation.
+	// requestPause is the shortest time between a check and the check or comparison before it.
 	requestDelay = 2 * time.Second
 	requestPause = 10 * time.Second
 
@@ -97,7 +98,7 @@ type Reader struct {
 	cfg      Config
 	recorder *recorder
 	requests chan chan error // the calls of CatchUp; each gets its result on the channel that it sends
-	wanted   chan struct{}   // signals a call of CompareSoon
+	wanted   chan struct{}   // signals a call of CheckSoon
 
 	// The following fields belong to the goroutine that makes the comparisons.
 	position position
@@ -176,7 +177,7 @@ func (r *Reader) compareRepeatedly(ctx context.Context) {
 		}
 		r.cfg.Queue.SetBehind(err != nil)
 
-		// A comparison for the master alone causes no write, and does not end the counts.
+		// A comparison after a failure causes no write, and does not end the counts.
 		if result != nil || time.Since(passed) >= comparePause-requestPause {
 			r.recorder.addCheckpoint(checkpoint{position: r.position, failure: err, result: result})
 			passed = time.Now()
@@ -206,11 +207,12 @@ func (r *Reader) findFollowStart() system.Mark {
 }
 
 // awaitTurn waits until the next comparison is due, but at most for the given pause. If a call of CatchUp is
-// the reason, it returns the channel for the result.
+// the reason, it returns the channel for the result. Meanwhile it makes the checks that CheckSoon asks for.
 func (r *Reader) awaitTurn(ctx context.Context, pause time.Duration, f *follower) chan<- error {
-	began := time.Now()
-	for due := began.Add(task.Align(pause)); ; {
-		var delay time.Duration
+	checked := time.Now()
+	due := checked.Add(task.Align(pause))
+	var check <-chan time.Time // nil while no check is planned
+	for {
 		select {
 		case result := <-r.requests:
 			return result
@@ -225,24 +227,37 @@ func (r *Reader) awaitTurn(ctx context.Context, pause time.Duration, f *follower
 		case <-ctx.Done():
 			return nil
 		case <-r.wanted:
-			delay = max(requestDelay, requestPause-time.Since(began))
-		case err := <-f.ended:
-			// journalctl refuses to follow a journal that stores nothing, and then there is nothing to miss.
-			if r.position.Cursor != "" {
-				r.cfg.Log.Warn("cannot follow the journal; SSH logins are noticed late meanwhile", zap.Error(err))
-				r.cfg.Queue.SetBehind(true)
+			if check == nil {
+				check = time.After(max(requestDelay, requestPause-time.Since(checked)))
 			}
-			delay = f.noteEnd()
-		}
-
-		if delay < time.Until(due) {
-			due = time.Now().Add(delay)
+		case <-check:
+			check = nil
+			checked = time.Now()
+			if !r.hasFollowed(ctx) {
+				f.stop()
+				return nil
+			}
+		case err := <-f.ended:
+			r.cfg.Log.Warn("cannot follow the journal; SSH logins are noticed late meanwhile", zap.Error(err))
+			r.cfg.Queue.SetBehind(true)
+			due = cluster.PickEarlier(due, time.Now().Add(f.noteEnd()))
 		}
 	}
 }
 
-// CompareSoon causes a comparison within a few seconds. It does not wait.
-func (r *Reader) CompareSoon() { task.Poke(r.wanted) }
+// hasFollowed delivers the logins after the position, and reports whether the follower had delivered all of them. It
+// runs journalctl once, where a comparison needs it three times, but it cannot move the position.
+func (r *Reader) hasFollowed(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+
+	hasMissed := false
+	err := r.cfg.Journal.ReadLogins(ctx, r.position.Mark, func(e system.Login) { hasMissed = r.deliver(ctx, e) || hasMissed })
+	return err == nil && !hasMissed
+}
+
+// CheckSoon has the Reader check within a few seconds that the follower has missed no login. It does not wait.
+func (r *Reader) CheckSoon() { task.Poke(r.wanted) }
 
 // CatchUp makes a comparison, and waits until the audit log has got all logins up to now, including the counts.
 // It does not wait for the log's disk, unless the log has no room.

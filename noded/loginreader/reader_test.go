@@ -87,7 +87,7 @@ func TestSilentFollowerIsReplaced(t *testing.T) {
 	for name, wait := range map[string]func(*machine){
 		"by itself":      func(*machine) { time.Sleep(comparePause) },
 		"for a search":   (*machine).catchUp,
-		"for the master": func(m *machine) { m.reader.CompareSoon(); time.Sleep(requestPause) },
+		"for the master": func(m *machine) { m.reader.CheckSoon(); time.Sleep(requestPause) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			runMachine(t, func(m *machine) {

@@ -67,14 +67,14 @@ func (s *Sessions) noteOpenLogins(r revocation, open []*login) {
 }
 
 // HasKeyLogins reports whether ListKeyLogins has something to report. The master asks with each access report, so
-// HasKeyLogins also has the journal compared soon. It does not wait for that, because a revocation waits for the
-// report. If the comparison finds a login that matters, CountLogins makes the master ask again.
+// HasKeyLogins also has the journal checked soon. It does not wait for that, because a revocation waits for the
+// report. If the check finds a login that matters, CountLogins makes the master ask again.
 func (s *Sessions) HasKeyLogins() bool {
 	if s.keyLogins == nil {
 		return false
 	}
 
-	s.reader.CompareSoon()
+	s.reader.CheckSoon()
 	return s.keyLogins.HasNews() || s.hasUnseen()
 }
 

@@ -82,7 +82,9 @@ func (s *Sessions) repeatUnseenChecks(ctx context.Context) error {
 			s.checkUnseen(ctx, nil)
 			close(done)
 		case o := <-u.offers:
-			s.checkUnseen(ctx, []offer{o})
+			if !s.confirmsHealth(ctx, o) {
+				s.checkUnseen(ctx, []offer{o})
+			}
 		case <-u.wanted:
 			if task.Pause(ctx, minCheckPause, nil) == nil {
 				s.checkUnseen(ctx, nil)
@@ -93,6 +95,21 @@ func (s *Sessions) repeatUnseenChecks(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// confirmsHealth reports whether the offer o has its line in the journal while no period is open. That is the usual
+// case, and needs no scan of the processes.
+func (s *Sessions) confirmsHealth(ctx context.Context, o offer) bool {
+	if cause, _ := s.FindUnseen(); cause != "" || task.Pause(ctx, offerEndPause, nil) != nil {
+		return false
+	}
+
+	line, err := s.cfg.Unseen.FindOfferLine(ctx, o.client, o.began)
+	if err != nil || line.Cursor == "" {
+		return false
+	}
+	s.addLine(line)
+	return true
 }
 
 // checkUnseen begins or ends a period, according to the settings, the open logins, the given offers and the
