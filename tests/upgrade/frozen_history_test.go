@@ -80,12 +80,15 @@ func (f *frozen) checkKeyLogins() {
 	var stored struct{ Logins []json.RawMessage }
 	f.check(json.Unmarshal(f.read(frozenRegular, keyLoginsFile), &stored))
 
+	absent := f.t.TempDir() // the release has none of the queue's other files
 	queue := keylogins.Open(keylogins.Config{
-		File:   filepath.Join(f.dir, frozenRegular, keyLoginsFile),
-		Boot:   "a later boot",
-		Log:    zap.NewNop(),
-		Now:    func() time.Duration { return time.Hour },
-		Origin: func() time.Time { return time.Time{} },
+		File:         filepath.Join(absent, "queue"),
+		KeptFile:     filepath.Join(absent, "kept"),
+		RollbackFile: filepath.Join(f.dir, frozenRegular, keyLoginsFile),
+		Boot:         "a later boot",
+		Log:          zap.NewNop(),
+		Now:          func() time.Duration { return time.Hour },
+		Origin:       func() time.Time { return time.Time{} },
 	}, 0)
 	got, gotErr := json.Marshal(queue.ListAfter(remaining.Position{}).Logins)
 	want, wantErr := json.Marshal(stored.Logins)
