@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/keyserver"
@@ -250,6 +251,7 @@ func (m *candidate) close() error {
 	}
 	if m.node != nil {
 		errs = append(errs, m.node.Close())
+		m.saveHistory()
 		if held := m.keeper.View().Map; held != nil && held.Candidate(m.self.UUID) == nil {
 			m.node.DropState() // masterd keeps running after a demotion
 		}
@@ -263,4 +265,15 @@ func (m *candidate) close() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// historyWait is how long the end of a candidate waits for the position in the history of changes to be saved.
+const historyWait = 500 * time.Millisecond
+
+// saveHistory saves the position in the history of changes, so that a machine which has left its cluster does not
+// write that file later.
+func (m *candidate) saveHistory() {
+	ctx, cancel := slack.WithTimeout(context.Background(), historyWait)
+	defer cancel()
+	_ = m.d.history.Checkpoint(ctx) // the Recorder reports a failure, and tries again
 }
